@@ -177,9 +177,17 @@ export class ApiMetrics {
       'What a compaction would free',
       (row) => row.usage?.reclaimableBytes,
     );
+    gauge('last_freed_bytes', 'What its last rollout has freed', ({ lastResult }) => {
+      const { totals } = lastResult ?? {};
+      return totals && (totals.freedBytes ?? 0);
+    });
+    gauge('last_downtime_seconds', 'The longest stop of its last rollout', ({ lastResult }) => {
+      const { totals } = lastResult ?? {};
+      return totals && (totals.longestDowntimeMs ?? 0) / msPerSecond;
+    });
     time(
       'last_success',
-      'When a fleet rollout last finalized it; 0 if none has',
+      'When a rollout last finalized it; 0 if none has',
       (row) => row.lastSuccessMs ?? 0,
     );
     time('last_due', 'When one of its schedules last started a run', (row) => row.lastDueMs);
@@ -197,7 +205,7 @@ export class ApiMetrics {
     const schedules = inTime(read);
     addGauge({
       name: 'quorumshift_schedule_skipped_runs',
-      help: 'Runs that were skipped because the previous one was still in progress',
+      help: 'Runs that were skipped because of a freeze, a hold or another rollout',
       labelNames: ['schedule'],
       registers: [this.#registry],
       async collect() {

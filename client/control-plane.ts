@@ -52,7 +52,7 @@ export type Fleets = Pick<
 /** Controls schedules. The methods are documented in {@link ScheduleClient}. */
 export type Schedules = Pick<
   ScheduleClient,
-  'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'start' | 'delete'
+  'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'start' | 'result' | 'delete'
 >;
 
 /** The settings of a schedule, apart from its clusters and their policy. */

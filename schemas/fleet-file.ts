@@ -34,7 +34,7 @@ const isoTime = z.iso.datetime({ offset: true });
 const withoutValue =
   'has no value, as after a failed template: give it entries, write {} for none, or remove it';
 
-/** An absent part is left alone, even by `--prune`. The check ends at the problems that are shown. */
+/** An absent part is left alone, even by `--prune`. The check ends after 20 problems. */
 function byName<Entry>(entry: z.ZodType<Entry>) {
   const error = ({ input }: { readonly input?: unknown }): string | undefined =>
     input === null ? withoutValue : undefined;

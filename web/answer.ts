@@ -86,11 +86,16 @@ export function useTask<Data>(): Task<Data> {
 /**
  * Sends a change, and sends it again after a failure. The key stays while no answer has come, so
  * that the change counts once. After an answer it is new, or the server would repeat that answer.
+ * A changed request gets a new one too, because the server would refuse it.
  */
 export function useChange() {
   const key = useRef(newKey());
-  return ({ path, ...given }: { path: string; body?: unknown; method?: string }) =>
-    change(path, { key: key.current, ...given })
+  const sent = useRef('');
+  return ({ path, ...given }: { path: string; body?: unknown; method?: string }) => {
+    const request = JSON.stringify([path, given]);
+    if (request !== sent.current) key.current = newKey();
+    sent.current = request;
+    return change(path, { key: key.current, ...given })
       .catch((error: unknown) => {
         const { problem } = refusalOf(error);
         if (problem !== null && problem.code !== 'idempotency.in-progress') key.current = newKey();
@@ -100,4 +105,5 @@ export function useChange() {
         key.current = newKey();
         return operation;
       });
+  };
 }

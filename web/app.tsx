@@ -11,6 +11,7 @@ import { Machines } from './pages/machines.tsx';
 import { Overview } from './pages/overview.tsx';
 import { Replica } from './pages/replica.tsx';
 import { Report } from './pages/report.tsx';
+import { Reports } from './pages/reports.tsx';
 import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
 import { Age, OldData } from './parts/age.tsx';
@@ -98,7 +99,9 @@ function pageOf(at: Route): ComponentChildren {
     case 'inventory':
       return <Inventory />;
     case 'audit':
-      return <Audit />;
+      return <Audit query={at.query} />;
+    case 'reports':
+      return <Reports />;
     case 'unknown':
       break;
   }
@@ -122,12 +125,15 @@ function titleOf(at: Route): string {
   if (at.page === 'replica') return `Replica ${at.cluster}/${at.member}`;
   if (at.page === 'report') return `Report of ${at.kind} ${at.name}`;
   if ('name' in at) return `${capitalized(at.page)} ${at.name}`;
+  if (at.page === 'reports') return 'Reports';
   if (at.page === 'start') return 'Plan and start';
   return sections.find(({ page }) => page === at.page)?.text ?? 'No such page';
 }
 
 function sectionOf({ page }: Route): Route['page'] {
-  return ['fleet', 'cluster', 'replica', 'report', 'start'].includes(page) ? 'overview' : page;
+  return ['fleet', 'cluster', 'replica', 'report', 'reports', 'start'].includes(page)
+    ? 'overview'
+    : page;
 }
 
 /** The address names where the page is, so it cannot name a place in it. */

@@ -11,9 +11,11 @@ export type Route =
         | 'schedules'
         | 'freezes'
         | 'inventory'
-        | 'audit'
+        | 'reports'
         | 'unknown';
     }
+  /** `#/audit?by=ann` has its filters in the query. */
+  | { readonly page: 'audit'; readonly query: string }
   /** `#/start/cluster/kv` has the names `cluster` and `kv`. */
   | { readonly page: 'start'; readonly names: readonly string[] }
   | { readonly page: 'fleet' | 'cluster'; readonly name: string }
@@ -43,7 +45,8 @@ export function reportLink(kind: RunKind, name: string, id: string | null = null
 }
 
 function routeOf(hash: string): Route {
-  const [first = '', ...names] = hash.replace(/^#\/?/, '').split('/').map(decoded);
+  const [path = '', query = ''] = hash.split('?');
+  const [first = '', ...names] = path.replace(/^#\/?/, '').split('/').map(decoded);
   const [name = '', member = ''] = names;
   // A token stands there for a moment only (session.ts).
   if (first === '' || first.startsWith('token=')) return { page: 'overview' };
@@ -57,8 +60,9 @@ function routeOf(hash: string): Route {
   )
     return { page: 'report', kind: name, name: member, id: names[2] ?? null };
   if (first === 'start') return { page: 'start', names };
+  if (first === 'audit') return { page: first, query };
   if (first === 'machines' || first === 'freezes') return { page: first };
-  if (first === 'schedules' || first === 'inventory' || first === 'audit') return { page: first };
+  if (first === 'schedules' || first === 'inventory' || first === 'reports') return { page: first };
   return { page: 'unknown' };
 }
 

@@ -1,6 +1,7 @@
 /** Reads what the view of a fleet needs besides the status of its workflow. */
 import type { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { clusterWorkflowId } from '../../core/ids.ts';
 import { soaksAsWhole, type FleetDetails, type PinnedCluster } from '../../core/view/fleet-view.ts';
 import type { FleetStatus } from '../../workflows/messages.ts';
 
@@ -56,6 +57,15 @@ async function pinnedClusters(
   const first = await store.snapshots.first({ snapshot, limit: mostPinned });
   const clusters = first.map(({ cluster }) => cluster);
   const results = await store.rollouts.results({ fleet, rolloutId, clusters });
-  const byName = new Map(results.map((result) => [result.cluster, result]));
+  const totals = await store.reports.totalsOf({
+    subjects: results.map(({ cluster }) => clusterWorkflowId(cluster)),
+    id: rolloutId,
+  });
+  const byName = new Map(
+    results.map((result) => {
+      const own = totals.get(clusterWorkflowId(result.cluster));
+      return [result.cluster, { ...result, ...(own && { totals: own }) }];
+    }),
+  );
   return first.map((one) => ({ ...one, result: byName.get(one.cluster) ?? null }));
 }

@@ -53,6 +53,8 @@ export interface Change {
 export interface Deed {
   /** The digests that the change is based on, such as an input's or a proof's. */
   readonly digests: readonly string[];
+  /** The id of the run that it starts, whose report has the change's reason. */
+  readonly starts?: string;
   /** Makes the change. It must be idempotent for the same operation id. */
   run(): Promise<unknown>;
 }
@@ -221,6 +223,8 @@ export class Changes {
         digests = [...deed.digests];
         await this.#store.audit.append({ id, ...line, digests });
       }
+      if (deed.starts !== undefined && reason !== '')
+        await this.#store.origins.noteReason({ subject, id: deed.starts, reason });
       const result = toJson(await deed.run());
       ended = { state: 'done', result, problem: null };
     } catch (error) {

@@ -56,15 +56,16 @@ export function addClusterHealth(
       config,
       schema: {
         tags: ['schedules'],
-        summary: 'List the last 20 scheduled rollouts of the schedule’s fleet, with their outcomes',
+        summary: 'List the last 20 rollouts that the schedule has started, with their outcomes',
         operationId: 'listScheduleRuns',
         params: z.strictObject({ schedule: nameSchema }),
         response: { 200: scheduleRunsSchema },
       },
     },
     async ({ params }) => {
-      const { fleet } = await clients(reader).schedules.describe(params.schedule);
-      return { runs: await store.health.scheduledRuns(fleet) };
+      // An unknown schedule is an error.
+      await clients(reader).schedules.describe(params.schedule);
+      return { runs: await store.health.scheduledRuns(params.schedule) };
     },
   );
 }

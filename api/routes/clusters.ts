@@ -152,6 +152,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
         const rollout = await rolloutOf(given, as);
         return {
           digests: [rolloutDigest(rollout)],
+          starts: rollout.rolloutId,
           run: () => clients(as.by).clusters.start(rollout),
         };
       },

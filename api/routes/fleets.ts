@@ -167,6 +167,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
         const start = { fleet, rolloutId, snapshot, policy, requestedBy, hosts, rollouts };
         return {
           digests: [snapshot],
+          starts: rolloutId,
           run: async () => ({ ...(await clients(as.by).fleets.start(start)), snapshot }),
         };
       },

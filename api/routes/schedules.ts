@@ -6,6 +6,7 @@ import {
   updateSchedule,
   type WholeSchedule,
 } from '../../client/schedules/edit-schedule.ts';
+import { noteTrigger } from '../../client/schedules/note-trigger.ts';
 import { withItsFreezes } from '../../client/schedules/plan-schedule.ts';
 import { withStored } from '../../client/schedules/stored-settings.ts';
 import { scheduleRequests, type ScheduleRequest } from '../../client/steering-requests.ts';
@@ -46,7 +47,11 @@ export function addSchedules(app: ApiApp, context: ApiContext): void {
 
 function addReads(app: ApiApp, context: ApiContext): void {
   const { schedules } = context.clients(reader);
-  context.metrics.showSchedules(() => schedules.list({ limit: 1000 }));
+  context.metrics.showSchedules(async () => {
+    const own = await context.store.origins.skips();
+    const all = await schedules.list({ limit: 1000 });
+    return all.map((one) => ({ ...one, skipped: one.skipped + (own.get(one.schedule) ?? 0) }));
+  });
   app.get(
     '/v1/schedules',
     {
@@ -335,7 +340,11 @@ function addSteering(app: ApiApp, context: ApiContext): void {
                 excludedTagsIn(request.headers['if-none-match']),
               );
               const { schedules } = clients(by);
-              if (name === 'trigger') return kept(context, await schedules.start(schedule));
+              if (name === 'trigger') {
+                const started = await schedules.start(schedule);
+                await noteTrigger(context.store, started, { by, reason });
+                return kept(context, started);
+              }
               await does.send(schedules, schedule, reason ?? '');
               return kept(context, { schedule });
             },

@@ -13,6 +13,7 @@ import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { defaultHostSocket, print } from '../text/output.ts';
+import { announceRollback } from '../watch/rollback-plan.ts';
 import { acceptedText, rollbackText, withDurability } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilRunning, type Goal, type WaitOptions } from '../watch/after-request.ts';
@@ -134,6 +135,7 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
   const { reason = 'operator' } = options;
   const replica = parseReplica(text);
   const cancel = options.cancel === true;
+  if (!cancel && !(await announceRollback('replica', text, options))) return;
   const call = confirmed(
     (client) =>
       cancel ? client.cancelRollback(replica, reason) : client.rollback(replica, reason),

@@ -5,6 +5,7 @@ import {
   migrationSubject,
   type RunSubject,
 } from '../../client/run-names.ts';
+import { exitCodes } from '../../core/error-registry.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { isName, parseReplica } from '../../core/ids.ts';
 import type { FinalReport } from '../../schemas/http/report.ts';
@@ -20,6 +21,8 @@ interface ReportOptions extends ConnectionOptions {
 
 export async function report(name: string, options: ReportOptions): Promise<void> {
   const found = await reportOf(name, options);
+  // A job must not pass on a run that never began.
+  if (found.outcome === 'skipped') process.exitCode = exitCodes.refused;
   if (options.output === 'csv') process.stdout.write(reportCsv(found));
   else print(options.output, found, () => reportText(found));
 }

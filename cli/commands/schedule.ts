@@ -28,7 +28,7 @@ import { nextRunText, scheduleNotes, scheduleText } from '../text/fleet-text.ts'
 import { print, toJson, type OutputFormat } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 
-interface ScheduleOptions extends ConnectionOptions, ControlStoreOptions {
+export interface ScheduleOptions extends ConnectionOptions, ControlStoreOptions {
   readonly output: OutputFormat;
   readonly note: string;
 }
@@ -53,7 +53,7 @@ interface UpdateOptions extends Partial<CreateOptions> {
  * Runs `work` with this machine's control store. Null if the API is used, or if this user or
  * machine has no control store.
  */
-async function withLocalStore<T>(
+export async function withLocalStore<T>(
   options: Partial<ScheduleOptions>,
   work: (store: ControlStore) => Promise<T>,
 ): Promise<T | null> {
@@ -264,16 +264,4 @@ export async function remove(schedule: string, options: ScheduleOptions): Promis
   await steer('deleted', requests.delete)(schedule, options);
   // Otherwise the store worker does this a little later.
   await withLocalStore(options, (store) => store.schedules.declare(schedule, null));
-}
-
-export async function trigger(schedule: string, options: ScheduleOptions): Promise<void> {
-  const t =
-    (await withSchedules(options, async (client) => requests.trigger.send(client, schedule))) ??
-    'triggered';
-  const texts = {
-    triggered: `triggered schedule ${schedule}`,
-    skipped: `skipped this run of schedule ${schedule}, because a rollout of its fleet is in progress`,
-    waiting: `this run of schedule ${schedule} waits, because a rollout of its fleet is in progress`,
-  };
-  print(options.output, { t, schedule }, () => texts[t]);
 }

@@ -1,5 +1,5 @@
 /** Plans the enrollment of a cluster. It changes nothing. */
-import { unfrozenBy } from '../../control/freezes/inventory-coverage.ts';
+import { unfrozenBy } from '../../core/migration/inventory-coverage.ts';
 import { withCluster } from '../../control/inventory/inventory-changes.ts';
 import { checkInventory, type DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';

@@ -3,6 +3,7 @@ import { Option, type Command } from 'commander';
 
 import { scheduleRequests } from '../../client/steering-requests.ts';
 import { outputOption, parseListLimit, parseDuration } from '../text/output.ts';
+import { fleetStates } from '../watch/watched-fleet.ts';
 import { onDemand } from './on-demand.ts';
 import {
   addConnectionOptions,
@@ -10,6 +11,7 @@ import {
   addReasonForNote,
   addRolloutInput,
   addSelection,
+  addWatchOptions,
   allowOption,
   measureOption,
 } from './shared-options.ts';
@@ -80,7 +82,12 @@ export function addCommands(program: Command): void {
     run(({ pause }) => pause),
   );
   addReasonForNote(onRequest('resume').addOption(note)).action(run(({ resume }) => resume));
-  onRequest('trigger').action(run(({ trigger }) => trigger));
+  addWatchOptions(addControlStoreOptions(onRequest('trigger', '--wait')), {
+    flags: '--wait',
+    states: fleetStates,
+  })
+    .option('--reason <text>', 'reason to record in the audit log and the report')
+    .action(onDemand(() => import('../commands/schedule-trigger.ts'))(({ trigger }) => trigger));
   addControlStoreOptions(onRequest('delete')).action(run(({ remove }) => remove));
 }
 

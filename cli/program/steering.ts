@@ -31,6 +31,12 @@ export function reasonOption(): Option {
 
 const reason = reasonOption().default('operator');
 
+const dryRun = new Option('--dry-run', 'only say which serving nodes it would stop').conflicts([
+  'wait',
+  'cancel',
+  'fromRecord',
+]);
+
 function parseHoldIds(text: string): string[] {
   if (/^[\da-f]{8}(,[\da-f]{8})*$/.test(text)) return text.split(',');
   if (text === 'none') return [];
@@ -112,6 +118,7 @@ export function addSteering<Requests extends SteeringRequests<never>>(
       else if (own.every(({ long }) => long !== input.long)) command.addOption(input);
     }
     for (const option of own) command.addOption(option);
+    if (key === 'rollback') command.addOption(dryRun);
     if (confirms) command.option('--yes', 'do not ask for confirmation');
     command.action(onDemand(load)((actions): (() => Promise<void>) => actions[name]));
   }

@@ -4,7 +4,7 @@ import pc from 'picocolors';
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
-import { freezeText, frozenRunText } from '../../core/migration/freezes.ts';
+import { freezesNear, freezeText, frozenRunText } from '../../core/migration/freezes.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import {
@@ -146,7 +146,7 @@ export function nextRunText(plan: NextRun): string {
     `${pc.bold(schedule)} ${due} fleet ${fleet}`,
     fleetPlanText(plan),
     ...notes.map((text) => `${pc.yellow('warning')} ${text}`),
-    ...freezeLines(plan),
+    ...freezeLines(plan, next === null ? undefined : [Date.parse(next)]),
   ].join('\n');
 }
 
@@ -194,5 +194,7 @@ export function scheduleNotes({
   freezes = [],
 }: ScheduleReport): readonly string[] {
   const isOver = next.length === 0 && !paused && timesInTemporal === undefined;
-  return isOver ? [] : [...notes, ...freezes.map((one) => oneLine(freezeText(one)))];
+  const startsMs = next.slice(0, 1).map((iso) => Date.parse(iso));
+  const near = freezesNear({ freezes }, { nowMs: Date.now(), startsMs });
+  return isOver ? [] : [...notes, ...near.map((one) => oneLine(freezeText(one)))];
 }

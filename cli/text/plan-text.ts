@@ -7,7 +7,13 @@ import {
   stopEstimateMs,
   type Sized,
 } from '../../core/migration/downtime-estimate.ts';
-import { freezeText, standingAt, type WithFreezes } from '../../core/migration/freezes.ts';
+import {
+  freezesNear,
+  freezeText,
+  isStanding,
+  standingAt,
+  type WithFreezes,
+} from '../../core/migration/freezes.ts';
 import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
 import { isNews, planNotes } from '../../core/view/plan-notes.ts';
 import { durationText, oneLine } from './output.ts';
@@ -39,8 +45,13 @@ export function findingLines(findings: readonly Finding[], verbose: boolean): st
   return [...shown.map(findingText), ...planNotes([findings]), passedText(findings)];
 }
 
-export function freezeLines({ freezes = [] }: WithFreezes): string[] {
-  return freezes.map((one) => `${pc.yellow('frozen')}  ${oneLine(freezeText(one))}`);
+/** @param startsMs when the planned run begins; by default now */
+export function freezeLines(plan: WithFreezes, startsMs?: readonly number[]): string[] {
+  const nowMs = Date.now();
+  return freezesNear(plan, { nowMs, ...(startsMs && { startsMs }) }).map((one) => {
+    const label = isStanding(one, nowMs) ? pc.yellow('frozen') : 'coming';
+    return `${label}  ${oneLine(freezeText(one))}`;
+  });
 }
 
 export function isFrozen({ freezes = [] }: WithFreezes): boolean {

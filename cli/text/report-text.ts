@@ -4,8 +4,14 @@ import pc from 'picocolors';
 
 import { momentText } from '../../core/migration/freezes.ts';
 import { subjectText } from '../../core/situation/commands.ts';
-import { headlineOf } from '../../core/view/headlines.ts';
-import { figureNames, figureTexts, sizesText, totalsText } from '../../core/view/report-view.ts';
+import {
+  endedHeadline,
+  figureNames,
+  figureTexts,
+  sizesText,
+  starterText,
+  totalsText,
+} from '../../core/view/report-view.ts';
 import type { FinalReport, ReportedMember } from '../../schemas/http/report.ts';
 import { oneLine } from './output.ts';
 import { textTable } from './text-table.ts';
@@ -14,15 +20,20 @@ import { headlineText } from './view-text.ts';
 const proofLetters = 12;
 
 export function reportText(report: FinalReport): string {
-  const { subject, id, outcome, reason, startedMs, startedBy, approvedBy, totals } = report;
+  const { subject, id, parent, schedule, reason, startedMs, startedBy, approvedBy, totals } =
+    report;
+  const starter = starterText({ startedBy: startedBy ?? '?', schedule });
   const facts = {
     reason,
-    started: startedMs === null ? null : `${momentText(startedMs)} by ${startedBy}`,
+    started: startedMs === null ? null : `${momentText(startedMs)} by ${starter}`,
+    because: report.startReason ?? null,
+    'part of': parent === undefined ? null : subjectText(parent),
     approved: approvedBy.length === 0 ? null : `by ${approvedBy.join(', ')}`,
     ended: momentText(report.endedMs),
     total: totalsText(totals),
     size: sizesText(totals),
   };
+  const head = ['member', 'machine', 'outcome', ...figureNames, 'proof', 'reason'];
   const rows = report.members.map((one) => [
     `${one.cluster}/${one.member}`,
     one.host,
@@ -32,12 +43,11 @@ export function reportText(report: FinalReport): string {
     oneLine(one.reason ?? ''),
   ]);
   return [
-    `${pc.bold(subjectText(subject))}  ${id}  ${headlineText(headlineOf(outcome))}`,
+    `${pc.bold(subjectText(subject))}  ${id}  ${headlineText(endedHeadline(report))}`,
     ...Object.entries(facts).flatMap(([name, value]) =>
       value === null ? [] : `${name.padEnd(8)} ${oneLine(value)}`,
     ),
-    '',
-    textTable([['member', 'machine', 'outcome', ...figureNames, 'proof', 'reason'], ...rows]),
+    ...(rows.length === 0 ? [] : ['', textTable([head, ...rows])]),
   ].join('\n');
 }
 
@@ -52,6 +62,7 @@ const memberColumns: readonly (keyof ReportedMember)[] = [
   'downtimeMs',
   'proof',
   'reason',
+  'noWrites',
 ];
 
 /** Each row repeats its run, so that the files of several runs can be joined. */

@@ -8,7 +8,8 @@ import { withControlPlane, type ConnectionOptions } from '../connection/connecti
 import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { print } from '../text/output.ts';
 import { acceptedText, pausedText } from '../text/request-text.ts';
-import { untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
+import { goals, untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
+import { announceRollback } from './rollback-plan.ts';
 import type { WatchOptions } from './watch.ts';
 import type { Watched } from './watched.ts';
 import { withOverrides } from './with-overrides.ts';
@@ -43,6 +44,7 @@ type Steer = <Body>(
 
 export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
   return (request, goal) => async (name, options) => {
+    if (goal === goals.rollback && !(await announceRollback(kind, name, options))) return;
     const accepted = await withControlPlane(options, (plane) => {
       const [client, { allow }] = [plane[`${kind}s`], options];
       return withOverrides({

@@ -4,7 +4,7 @@
  * repeat finds what is left by comparing again.
  */
 import { auditedChange } from '../../control/audit/audited-change.ts';
-import { Coverage } from '../../control/freezes/inventory-coverage.ts';
+import { Coverage } from '../../core/migration/inventory-coverage.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { fail, messageOf } from '../../core/errors.ts';
 import { withFreezes } from '../../core/migration/freezes.ts';

@@ -7,7 +7,7 @@ import {
   nameTaken,
   putFreeze,
 } from '../../control/freezes/change-freezes.ts';
-import type { Coverage } from '../../control/freezes/inventory-coverage.ts';
+import type { Coverage } from '../../core/migration/inventory-coverage.ts';
 import { hasPassed } from '../../core/migration/freeze-period.ts';
 import {
   freezeDifferences,

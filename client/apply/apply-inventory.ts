@@ -1,6 +1,6 @@
 /** Compares the inventory of a fleet's file with the stored one. */
 import { auditUnfrozen } from '../../control/freezes/change-freezes.ts';
-import { unfrozenBy } from '../../control/freezes/inventory-coverage.ts';
+import { unfrozenBy } from '../../core/migration/inventory-coverage.ts';
 import { inventoryChanges } from '../../control/inventory/inventory-changes.ts';
 import type { DeclaredCluster, DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest, revisionTag } from '../../control/inventory/inventory-table.ts';

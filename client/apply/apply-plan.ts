@@ -50,7 +50,7 @@ export function prunes({ prune, notes }: Planning, what: string): boolean {
   return prune;
 }
 
-/** Refuses to prune what a part without entries no longer declares, as a template may have failed. */
+/** Refuses to prune for a part without entries, because a template may have failed. */
 export function checkEmptied(
   { allowEmpty, problems }: Planning,
   path: readonly string[],

@@ -60,7 +60,7 @@ export async function planSchedules(
   return { deletions: pruned.map((name) => deletionOf(editor, name)), puts };
 }
 
-/** A new name must not end a pause. A successor is new, and has the fleet or one of the clusters. */
+/** A new name must not end a pause. A successor has the same fleet, or one of the clusters. */
 async function checkSuccessors(
   { editor, problems }: Planning,
   { schedule, fleet, snapshot, paused, note }: FleetSchedule,

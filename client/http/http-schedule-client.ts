@@ -5,7 +5,7 @@ import type { NextRun } from '../../schemas/http/estimate.ts';
 import type { createScheduleSchema, SchedulePlan } from '../../schemas/http/schedule.ts';
 import type { ScheduleChange } from '../control-plane.ts';
 import type { CallOptions } from '../run-names.ts';
-import type { ScheduleRun, ScheduleRunResult } from '../schedules/schedule-run.ts';
+import type { ScheduleRun, ScheduleRunResult, StartedRun } from '../schedules/schedule-run.ts';
 import type { ScheduleReport } from '../temporal/schedule-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
@@ -16,6 +16,11 @@ const mostSchedules = 1000;
 
 /** The body of `POST /v1/schedules`. It selects the clusters from the stored inventory. */
 export type CreateScheduleRequest = z.input<typeof createScheduleSchema>;
+
+interface TriggerOptions extends OperationOptions {
+  /** For the audit log and the run's report. */
+  readonly reason?: string;
+}
 
 export class HttpScheduleClient {
   readonly #api: ApiConnection;
@@ -97,14 +102,14 @@ export class HttpScheduleClient {
     await this.#steer(schedule, 'resume', note, options);
   }
 
-  async trigger(schedule: string, options?: OperationOptions): Promise<void> {
+  async trigger(schedule: string, options?: TriggerOptions): Promise<void> {
     await this.start(schedule, options);
   }
 
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
-  async start(schedule: string, options?: OperationOptions): Promise<Required<ScheduleRun>> {
-    const { run, scheduledAt } = await this.#steer(schedule, 'trigger', '', options);
-    return { schedule, scheduledAt, run } as Required<ScheduleRun>;
+  async start(schedule: string, options?: TriggerOptions): Promise<StartedRun> {
+    const { reason = '', ...rest } = options ?? {};
+    return (await this.#steer(schedule, 'trigger', reason, rest)) as StartedRun;
   }
 
   /** Waits for the end of a run's rollout. @throws `schedule.not-begun`, `run.failed` */

@@ -3,7 +3,7 @@ import type { MigrateFleetResult } from '../../workflows/messages.ts';
 
 /**
  * What became of a triggered run. During another rollout of the fleet, the overlap policy skips the
- * run or lets it wait.
+ * run or lets it wait. A freeze or a hold skips it too.
  */
 export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
 
@@ -12,6 +12,14 @@ export interface ScheduleRun {
   /** In ISO 8601. */
   readonly scheduledAt: string;
   readonly run?: TriggeredRun;
+}
+
+export interface StartedRun extends Required<ScheduleRun> {
+  readonly fleet: string;
+  /** The id of its rollout and its report. */
+  readonly rolloutId: string;
+  /** Why it was skipped. */
+  readonly reason?: string;
 }
 
 export interface ScheduleRunResult extends MigrateFleetResult {

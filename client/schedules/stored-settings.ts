@@ -47,7 +47,7 @@ async function withOutcomes(
   return recent.map((run) => {
     const report = ended.find(({ id }) => id === run.rolloutId);
     // Another schedule of the fleet may have run at the time of a skipped run.
-    if (report?.startedBy !== `schedule ${schedule}` || run.progress !== undefined) return run;
+    if (report?.schedule !== schedule || run.progress !== undefined) return run;
     return { ...run, outcome: report.outcome, totals: report.totals };
   });
 }

@@ -35,14 +35,19 @@ import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { policyFileSchema } from '../../schemas/policy-file.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
-import type { RunNews, ScheduledFleetRequest, ScheduleStop } from '../../workflows/messages.ts';
+import type { ScheduledFleetRequest, ScheduleStop } from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { FreezeReader } from '../freezes/freeze-reader.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
 import type { RolloutPolicyRequest } from '../rollout-request.ts';
 import { idIn, type CallOptions } from '../run-names.ts';
-import type { ScheduleRun, ScheduleRunResult, TriggeredRun } from '../schedules/schedule-run.ts';
+import type {
+  ScheduleRun,
+  ScheduleRunResult,
+  StartedRun,
+  TriggeredRun,
+} from '../schedules/schedule-run.ts';
 import { storedResult } from '../schedules/stored-result.ts';
 import { requirePinned } from './require-pinned.ts';
 import {
@@ -55,16 +60,17 @@ import {
 import { memoOf, revisionOf, settingsOf } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
+import { startRun, watchedRuns } from './start-run.ts';
 import { TemporalSources } from './temporal-sources.ts';
 import { triggerTurn } from './trigger-turn.ts';
-import { triggeredResult, triggerRun } from './triggered-run.ts';
+import { triggeredResult } from './triggered-run.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
 export { specOf, timesProblem, type ScheduleReport, type TriggeredRun };
 
 /**
- * How often, and at what interval, to look for a request's effect. The server applies an update or
- * a trigger a moment after it has accepted it.
+ * How often, and at what interval, to look for a request's effect. The server applies an update a
+ * moment after it has accepted it.
  */
 const [looks, lookMs] = [25, 200];
 
@@ -250,7 +256,7 @@ export class ScheduleClient {
    */
   async describe(schedule: string): Promise<ScheduleReport> {
     const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
-    const { late = 0, runs = [] } = await this.#watched(schedule);
+    const { late = 0, runs = [] } = await watchedRuns(this.#client, schedule);
     const hasRun = runs.some(({ state }) => state === 'began');
     const open = hasRun ? await openRollout(this.#client, report.fleet) : null;
     const recent = report.recent.map((run): ScheduledRun => {
@@ -268,11 +274,6 @@ export class ScheduleClient {
     });
     const frozen = await this.#freezes.recent({ snapshot: report.snapshot });
     return { ...report, recent, missed: report.missed + late, ...frozen };
-  }
-
-  /** What only the schedule's watcher knows: more missed runs, and what became of each run. */
-  async #watched(schedule: string): Promise<{ late?: number; runs?: readonly RunNews[] }> {
-    return (await describeWorkflow(this.#client, scheduleWatchWorkflowId(schedule)))?.memo ?? {};
   }
 
   /** Lists schedules, sorted by name. It describes each one, which takes the server a moment. */
@@ -337,16 +338,13 @@ export class ScheduleClient {
   }
 
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
-  start(schedule: string): Promise<Required<ScheduleRun>> {
+  start(schedule: string): Promise<StartedRun> {
     return this.#found(schedule, async (handle) => {
       // An unknown schedule gets no turn.
       await handle.describe();
       const now = await triggerTurn(this.#client, schedule);
       const before = await handle.describe();
-      const rollout = await describeWorkflow(this.#client, fleetWorkflowId(reportOf(before).fleet));
-      const isBusy = rollout?.status.name === 'RUNNING' || before.info.runningActions.length > 0;
-      const scheduledAt = await triggerRun(this.#client, before, now);
-      return { schedule, scheduledAt, run: isBusy ? await fateOf(handle, before) : 'triggered' };
+      return startRun(this.#client, before, now);
     });
   }
 
@@ -396,21 +394,4 @@ async function openRollout(
   const state = found.typedSearchAttributes.get({ name: 'QuorumshiftState', type: 'KEYWORD' });
   const listed = listedHeadline({ run: runState(found.status.name), state: state ?? null });
   return { rolloutId: idIn(found.memo), state: listed.state };
-}
-
-/** What becomes of a run that was triggered while its fleet or its schedule was busy. */
-async function fateOf(handle: ScheduleHandle, before: ScheduleDescription): Promise<TriggeredRun> {
-  const { overlap, running, skipped } = reportOf(before);
-  const displaced = overlap === 'skip' ? 'skipped' : 'waiting';
-  for (let look = 0; look < looks; look += 1) {
-    // An error here would make the caller trigger it again.
-    const info = (await handle.describe().catch(() => null))?.info;
-    if (info === undefined) break;
-    if (info.numActionsSkippedOverlap > skipped) return 'skipped';
-    if (info.numActionsTaken > before.info.numActionsTaken)
-      return running === 0 ? displaced : 'triggered';
-    if (overlap !== 'skip') break;
-    await delay(lookMs);
-  }
-  return displaced;
 }

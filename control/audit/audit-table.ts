@@ -250,7 +250,8 @@ function filters({ by, action, subject, since, until }: AuditFilter): [string, V
   const found: [string, Value[]][] = [];
   // A name also finds "<name> (token …)", "<name> (signed in by the proxy)" and "<name>@<machine>".
   if (by !== undefined) found.push(anyOf('by', [by], [' (', '@']));
-  if (action !== undefined) found.push(anyOf('action', [action], ['.']));
+  // A schedule has no workflow that would write a plain `pause` beside its `schedule.pause`.
+  if (action !== undefined) found.push(anyOf('action', [action, `schedule.${action}`], ['.']));
   if (subject !== undefined) {
     const kinds = subjectKinds.some((kind) => subject.startsWith(`${kind}/`)) ? [] : subjectKinds;
     found.push(anyOf('subject', [subject, ...kinds.map((kind) => `${kind}/${subject}`)], ['/']));

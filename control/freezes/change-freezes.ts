@@ -16,7 +16,7 @@ import type { ControlStore } from '../store/control-store.ts';
 import { coverageOf } from './freeze-coverage.ts';
 import { periodOf } from '../../core/migration/freeze-period.ts';
 import type { StoredFreeze } from './freeze-table.ts';
-import type { Coverage, Unfrozen } from './inventory-coverage.ts';
+import type { Coverage, Unfrozen } from '../../core/migration/inventory-coverage.ts';
 
 /**
  * The most standing and coming freezes. Those of everything are counted separately, so that no team

@@ -7,7 +7,7 @@ import {
   type RunFreeze,
 } from '../../core/migration/freezes.ts';
 import type { ControlStore } from '../store/control-store.ts';
-import { Coverage } from './inventory-coverage.ts';
+import { Coverage } from '../../core/migration/inventory-coverage.ts';
 
 export type FreezeScope =
   /** A cluster, and those that its agents report as sharing a process with it. */

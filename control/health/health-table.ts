@@ -6,7 +6,8 @@ import type {
   StoredResult,
   StoredRun,
 } from '../../schemas/http/cluster-health.ts';
-import { ReportTable } from '../reports/report-table.ts';
+import { ReportTable, summaryOf } from '../reports/report-table.ts';
+import { noFleet } from '../rollouts/rollout-table.ts';
 import { count, countOrNull, text, textOrNull } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 
@@ -54,9 +55,17 @@ export const keptSizes = 500;
 const shownResults = 60;
 const shownRuns = 20;
 
-const results = `SELECT c.*, CASE WHEN s.policy LIKE '%"compact":true%' THEN 1 ELSE 0 END AS compact
+const results = `SELECT c.*, p.summary,
+  CASE WHEN s.policy LIKE '%"compact":true%' THEN 1 ELSE 0 END AS compact
   FROM cluster_result c LEFT JOIN rollout r ON r.fleet = c.fleet AND r.rollout_id = c.rollout_id
-  LEFT JOIN snapshot s ON s.digest = r.snapshot`;
+  LEFT JOIN snapshot s ON s.digest = r.snapshot
+  LEFT JOIN run_report p ON p.subject = 'cluster/' || c.cluster AND p.run_id = c.rollout_id
+    AND (p.parent IS NULL OR p.parent = 'fleet/' || c.fleet)`;
+
+/** Before 0.17.0, only the author of a rollout's start named its schedule. */
+const isOfSchedule = `r.schedule = ? OR r.schedule IS NULL AND r.rollout_id LIKE 's________T______Z'
+  AND EXISTS (SELECT 1 FROM audit a WHERE a.subject = 'fleet/' || r.fleet AND a.action = 'start'
+    AND a.by = ? AND a.id LIKE a.subject || '/' || r.rollout_id || '/%')`;
 
 export class HealthTable {
   readonly #tables: StoreDatabase;
@@ -159,18 +168,19 @@ export class HealthTable {
     };
   }
 
-  /** The fleet's rollouts that schedules have started, the newest first. */
-  scheduledRuns(fleet: string): StoredRun[] {
+  /** The rollouts that the schedule has started, the newest first. */
+  scheduledRuns(schedule: string): StoredRun[] {
     const rows = this.#tables.all(
-      `SELECT r.rollout_id, started_at, clusters
+      `SELECT fleet, r.rollout_id, started_at, clusters
          FROM rollout r JOIN snapshot s ON s.digest = r.snapshot
-         WHERE fleet = ? AND r.rollout_id LIKE 's________T______Z'
-         ORDER BY started_at DESC LIMIT ${shownRuns}`,
-      fleet,
+         WHERE ${isOfSchedule} ORDER BY started_at DESC LIMIT ${shownRuns}`,
+      schedule,
+      `schedule ${schedule}`,
     );
-    const reports = new ReportTable(this.#tables).summaries(fleetWorkflowId(fleet));
+    const reports = new ReportTable(this.#tables);
     return rows.map((row) => {
       const [rolloutId, startedMs] = [text(row, 'rollout_id'), count(row, 'started_at')];
+      const fleet = text(row, 'fleet');
       const ended = this.#tables.all(
         `SELECT outcome, count(*) AS clusters, CAST(sum(freed) AS BIGINT) AS freed
          FROM cluster_result WHERE fleet = ? AND rollout_id = ?
@@ -179,11 +189,14 @@ export class HealthTable {
         rolloutId,
       );
       const freed = ended.flatMap((one) => countOrNull(one, 'freed') ?? []);
-      const { outcome = null, totals } = reports.find(({ id }) => id === rolloutId) ?? {};
+      const { outcome = null, totals } =
+        reports.summary({ subject: fleetWorkflowId(fleet), id: rolloutId }) ?? {};
       const recorded = freed.length === 0 ? null : freed.reduce((a, b) => a + b);
       return {
+        fleet,
         rolloutId,
         outcome,
+        ...(totals && { totals }),
         longestDowntimeMs: totals?.longestDowntimeMs ?? null,
         startedMs,
         clusters: count(row, 'clusters'),
@@ -209,12 +222,15 @@ export class HealthTable {
 }
 
 function resultOf(row: Row): StoredResult {
+  const { totals, isCompaction } = row['summary'] === null ? {} : summaryOf(row);
+  const fleet = text(row, 'fleet');
   return {
     atMs: count(row, 'at'),
-    fleet: text(row, 'fleet'),
+    fleet: fleet === noFleet ? null : fleet,
     rolloutId: text(row, 'rollout_id'),
     outcome: text(row, 'outcome'),
     reason: textOrNull(row, 'reason'),
-    isCompaction: count(row, 'compact') === 1,
+    isCompaction: isCompaction ?? count(row, 'compact') === 1,
+    ...(totals && { totals }),
   };
 }

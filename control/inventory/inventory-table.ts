@@ -7,7 +7,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { lossOptions, unnamedLosses, type Losses } from '../../core/view/inventory-losses.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
 import { FreezeTable } from '../freezes/freeze-table.ts';
-import { unfrozenBy, type Unfrozen } from '../freezes/inventory-coverage.ts';
+import { unfrozenBy, type Unfrozen } from '../../core/migration/inventory-coverage.ts';
 import { count, text } from '../store/control-tables.ts';
 import { insertRows, type Row, type StoreDatabase } from '../store/store-database.ts';
 import type { EnrollmentRecord } from './enrollment-record.ts';

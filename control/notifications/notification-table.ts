@@ -3,7 +3,9 @@
  * dies between sending a notification and recording that, the notification is sent again. Receivers
  * recognise it by its id.
  */
-import { count, text } from '../store/control-tables.ts';
+import type { ReportTotals } from '../../schemas/http/report.ts';
+import { ReportTable } from '../reports/report-table.ts';
+import { count, text, textOrNull } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 
 export interface StoredNotice {
@@ -13,7 +15,21 @@ export interface StoredNotice {
   readonly text: string;
   /** ISO 8601, UTC. */
   readonly at: string;
+  /** The id of the subject's run that it is about. */
+  readonly run?: string;
+  /** Only at the end of that run. */
+  readonly outcome?: string;
+  readonly totals?: ReportTotals;
 }
+
+export interface NoticeOfRun {
+  readonly runId?: string;
+  /** The run has ended, so its report has the outcome and the totals. */
+  readonly isEnd?: boolean;
+}
+
+/** A run stores its report and its last notification side by side. */
+const reportMs = 5_000;
 
 /** The retry delays. After a day of failures, a notification is out of date. */
 const waitsMs = [1_000, 5_000, 30_000, 120_000, 600_000, 1_800_000, 3_600_000, 21_600_000] as const;
@@ -32,20 +48,22 @@ export class NoticeTable {
   }
 
   /** Durable when it returns; an id is stored only once. */
-  put(notice: Omit<StoredNotice, 'at'>): void {
-    const { id, kind, subject } = notice;
+  put(notice: Pick<StoredNotice, 'id' | 'kind' | 'subject' | 'text'> & NoticeOfRun): void {
+    const { id, kind, subject, runId = null, isEnd = false } = notice;
     const now = this.#tables.now();
     this.#tables.change(() => {
       this.#tables.run('DELETE FROM notice WHERE at < ?', now - keptMs);
       this.#tables.run(
-        `INSERT INTO notice(id, at, kind, subject, text, attempts, due_at)
-           VALUES (?, ?, ?, ?, ?, 0, ?) ON CONFLICT DO NOTHING`,
+        `INSERT INTO notice(id, at, kind, subject, text, attempts, due_at, run_id, is_end)
+           VALUES (?, ?, ?, ?, ?, 0, ?, ?, ?) ON CONFLICT DO NOTHING`,
         id,
         now,
         kind,
         subject,
         notice.text,
         now,
+        runId,
+        isEnd ? 1 : null,
       );
     });
   }
@@ -59,13 +77,26 @@ export class NoticeTable {
     return this.#tables.change(() => {
       const row = this.#tables.one(due, now);
       if (row === null) return null;
+      const ofRun = this.#runOf(row);
+      const lacksReport = row['is_end'] === 1 && ofRun.run !== undefined && !ofRun.outcome;
+      if (lacksReport && now - count(row, 'at') < reportMs) return null;
       this.#tables.run(
         'UPDATE notice SET attempts = attempts + 1, due_at = ? WHERE id = ?',
         now + sendingMs,
         text(row, 'id'),
       );
-      return noticeOf(row);
+      return { ...noticeOf(row), ...ofRun };
     });
+  }
+
+  #runOf(row: Row): Pick<StoredNotice, 'run' | 'outcome' | 'totals'> {
+    const [subject, run] = [text(row, 'subject'), textOrNull(row, 'run_id')];
+    if (run === null) return {};
+    if (row['is_end'] === null) return { run };
+    // A schedule reports only the runs that have not begun a rollout.
+    if (subject.startsWith('schedule/')) return { run, outcome: 'skipped' };
+    const report = new ReportTable(this.#tables).summary({ subject, id: run });
+    return { run, ...(report && { outcome: report.outcome, totals: report.totals }) };
   }
 
   sent(id: string): void {

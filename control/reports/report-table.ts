@@ -1,7 +1,10 @@
 /** The reports of the runs that have ended (OPS-27). */
-import type { FinalReport, ReportSummary } from '../../schemas/http/report.ts';
+import type { FinalReport, ReportSummary, ReportTotals } from '../../schemas/http/report.ts';
+import { noFleet, RolloutTable, type ClusterResult } from '../rollouts/rollout-table.ts';
+import type { RunName } from '../runs/kept-run-table.ts';
 import { text } from '../store/control-tables.ts';
-import type { Row, StoreDatabase } from '../store/store-database.ts';
+import { placeholders, type Row, type StoreDatabase } from '../store/store-database.ts';
+import { OriginTable, type Unbegun } from './origin-table.ts';
 
 /** For each fleet, cluster and replica. That is more than a year of weekly runs. */
 export const keptReports = 60;
@@ -15,20 +18,37 @@ export class ReportTable {
     this.#tables = tables;
   }
 
-  /** Durably stores the report. An abandoned run may end again, and its later report counts. */
-  put({ members, ...summary }: FinalReport): void {
-    const { subject, id, endedMs } = summary;
-    this.#tables.change(() => {
+  /**
+   * Durably stores the report. An abandoned run may end again, and its later report counts.
+   * @param unbegun such runs are only noted, so that a long freeze displaces no real report
+   */
+  put({ members, ...given }: FinalReport, unbegun?: Unbegun): void {
+    const { subject, id, endedMs, reason, parent = null } = given;
+    if (unbegun !== undefined)
+      return new OriginTable(this.#tables).noteScheduled({ ...unbegun, id, skipReason: reason });
+    const rollouts = new RolloutTable(this.#tables);
+    const [kind, name = ''] = (parent ?? subject).split('/');
+    return this.#tables.change(() => {
+      const schedule = kind === 'fleet' ? rollouts.schedule({ fleet: name, rolloutId: id }) : null;
+      const summary = { ...given, ...(schedule !== null && { schedule }) };
+      // A fleet records the results of its own clusters.
+      if (kind === 'cluster') {
+        const outcome = given.outcome as ClusterResult['outcome'];
+        rollouts.record({ fleet: noFleet, rolloutId: id, cluster: name, outcome, reason });
+      }
       this.#tables.run(
-        `INSERT INTO run_report(subject, run_id, ended_at, summary, members) VALUES (?, ?, ?, ?, ?)
+        `INSERT INTO run_report(subject, run_id, ended_at, summary, members, parent)
+           VALUES (?, ?, ?, ?, ?, ?)
            ON CONFLICT (subject, run_id) DO UPDATE
-           SET ended_at = excluded.ended_at, summary = excluded.summary, members = excluded.members
+           SET ended_at = excluded.ended_at, summary = excluded.summary, members = excluded.members,
+             parent = excluded.parent
            WHERE run_report.ended_at <= excluded.ended_at`,
         subject,
         id,
         endedMs,
         JSON.stringify(summary),
         JSON.stringify(members),
+        parent,
       );
       this.#tables.run(
         `DELETE FROM run_report WHERE subject = ? AND run_id NOT IN
@@ -60,6 +80,33 @@ export class ReportTable {
     return this.#tables.all('SELECT * FROM run_report WHERE run_id = ?', id).map(reportOf);
   }
 
+  summary({ subject, id }: RunName): ReportSummary | null {
+    const sql = 'SELECT summary FROM run_report WHERE subject = ? AND run_id = ?';
+    const row = this.#tables.one(sql, subject, id);
+    return row && summaryOf(row);
+  }
+
+  /** By subject, for those that have a report with this id. */
+  totalsOf({
+    subjects,
+    id,
+  }: {
+    subjects: readonly string[];
+    id: string;
+  }): Map<string, ReportTotals> {
+    if (subjects.length === 0) return new Map();
+    const sql = `SELECT summary FROM run_report
+      WHERE run_id = ? AND subject IN (${placeholders(subjects)})`;
+    const found = this.#tables.all(sql, id, ...subjects).map(summaryOf);
+    return new Map(found.map(({ subject, totals }) => [subject, totals]));
+  }
+
+  /** Those of all runs that are not part of another. The newest comes first. */
+  recent({ limit }: { readonly limit: number }): ReportSummary[] {
+    const sql = `SELECT summary FROM run_report WHERE parent IS NULL ${newestFirst} LIMIT ?`;
+    return this.#tables.all(sql, limit).map(summaryOf);
+  }
+
   /** The newest comes first. */
   summaries(subject: string): ReportSummary[] {
     const sql = `SELECT summary FROM run_report WHERE subject = ? ${newestFirst}`;
@@ -67,8 +114,15 @@ export class ReportTable {
   }
 }
 
-function summaryOf(row: Row): ReportSummary {
-  return JSON.parse(text(row, 'summary')) as ReportSummary;
+export function summaryOf(row: Row): ReportSummary {
+  const summary = JSON.parse(text(row, 'summary')) as ReportSummary;
+  const schedule = summary.schedule ?? scheduleIn(summary.startedBy);
+  return { ...summary, ...(schedule !== undefined && { schedule }) };
+}
+
+/** Before 0.17.0, only the author of a run's start named its schedule. */
+function scheduleIn(startedBy: string | null): string | undefined {
+  return /^schedule (\S+)$/.exec(startedBy ?? '')?.[1];
 }
 
 function reportOf(row: Row): FinalReport {

@@ -3,17 +3,18 @@
  * members. The audit log adds the people and the proofs, which a resumed workflow may not know. A
  * fleet has forgotten its ended clusters, so its members come from their reports.
  */
-import { clusterWorkflowId } from '../../core/ids.ts';
+import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import type { FinalReport, ReportedMember, ReportTotals } from '../../schemas/http/report.ts';
 import type { AuditLine } from '../audit/audit-chain.ts';
 import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
 import type { ClusterResult } from '../rollouts/rollout-table.ts';
 import type { ControlStore } from '../store/control-store.ts';
+import type { Unbegun } from './origin-table.ts';
 
 export interface EndedMember extends Pick<
   ReportedMember,
-  'member' | 'host' | 'outcome' | 'reason'
+  'member' | 'host' | 'outcome' | 'reason' | 'noWrites'
 > {
   readonly effect: Effect | undefined;
   /** Its node was not stopped. */
@@ -23,6 +24,8 @@ export interface EndedMember extends Pick<
 export interface RunEnding extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs'> {
   /** Absent for a fleet. */
   readonly members?: readonly EndedMember[];
+  /** Set if it is a schedule's run that has not begun its rollout. */
+  readonly unbegun?: Unbegun;
 }
 
 type Parts = Pick<FinalReport, 'members' | 'approvedBy'>;
@@ -30,7 +33,7 @@ type Parts = Pick<FinalReport, 'members' | 'approvedBy'>;
 export async function writeReport(
   store: ControlStore,
   subject: string,
-  { members: own, ...ending }: RunEnding,
+  { members: own, unbegun, ...ending }: RunEnding,
 ): Promise<ReportTotals> {
   const all = await store.audit.latest({ subject, actions: ['start', 'approve', 'cutover'] });
   const lines = all.filter(({ id }) => id.startsWith(`${subject}/${ending.id}/`));
@@ -41,9 +44,13 @@ export async function writeReport(
       ? await partsOfFleet(store, name, ending.id)
       : { approvedBy: [], members: (own ?? []).map((one) => rowOf(name, one, lines)) };
   const approvers = lines.filter(({ action }) => action === 'approve').map(({ by }) => by);
+  const { run } = (await store.runs.get({ subject, id: ending.id })) ?? {};
+  const cluster = run?.kind === 'cluster' ? run : null;
   const report = {
     subject,
     ...ending,
+    ...(cluster?.coordinator != null && { parent: cluster.coordinator }),
+    ...(cluster && { isCompaction: cluster.input.policy.compact === true }),
     startedMs: start === undefined ? null : Date.parse(start.at),
     startedBy: start?.by ?? null,
     // A fleet passes its own approvals on to its clusters.
@@ -51,12 +58,12 @@ export async function writeReport(
     totals: totalsOf(parts.members),
     members: parts.members,
   };
-  await store.reports.put(report);
+  await store.reports.put(report, unbegun);
   return report.totals;
 }
 
 function rowOf(cluster: string, ended: EndedMember, lines: readonly AuditLine[]): ReportedMember {
-  const { member, host, outcome, reason, effect = {}, isLive } = ended;
+  const { member, host, outcome, reason, effect = {}, isLive, noWrites } = ended;
   const cutover = lines.findLast(
     ({ action, subject, reason: text }) =>
       action === 'cutover' && (subject.startsWith('replica/') || text.startsWith(`${member} (`)),
@@ -72,6 +79,7 @@ function rowOf(cluster: string, ended: EndedMember, lines: readonly AuditLine[])
     bytesAfter,
     freedBytes: freedBytes ?? (bytesBefore === null ? null : 0),
     downtimeMs: downtimeMs ?? (isLive && cutover !== undefined ? 0 : null),
+    ...(noWrites !== undefined && { noWrites }),
     proof: cutover?.digests[1] ?? null,
   };
 }
@@ -82,7 +90,11 @@ async function partsOfFleet(store: ControlStore, fleet: string, rolloutId: strin
   const clusters = pinned.map(({ cluster }) => cluster);
   const recorded = await store.rollouts.results({ fleet, rolloutId, clusters });
   const results = new Map(recorded.map((one) => [one.cluster, one]));
-  const reports = new Map((await store.reports.withId(rolloutId)).map((one) => [one.subject, one]));
+  // Two fleets whose schedules are due in the same second have the same id.
+  const own = (await store.reports.withId(rolloutId)).filter(
+    ({ parent }) => parent === undefined || parent === fleetWorkflowId(fleet),
+  );
+  const reports = new Map(own.map((one) => [one.subject, one]));
   const begun = new Set((await store.runs.withId(rolloutId)).map(({ subject }) => subject));
   const parts = pinned.map(({ cluster, members }): Parts => {
     const subject = clusterWorkflowId(cluster);
@@ -109,7 +121,7 @@ function fateOf(
   return { ...unknown, outcome, reason: reason ?? 'the rollout has ended before its turn' };
 }
 
-function totalsOf(members: readonly ReportedMember[]): ReportTotals {
+export function totalsOf(members: readonly ReportedMember[]): ReportTotals {
   const fold = (
     field: 'bytesBefore' | 'bytesAfter' | 'freedBytes' | 'downtimeMs',
     combine = (a: number, b: number): number => a + b,
@@ -120,6 +132,7 @@ function totalsOf(members: readonly ReportedMember[]): ReportTotals {
   return {
     members: members.length,
     finalized: members.filter(({ outcome }) => outcome === 'finalized').length,
+    unchanged: members.filter(({ outcome }) => outcome === 'unchanged').length,
     bytesBefore: fold('bytesBefore'),
     bytesAfter: fold('bytesAfter'),
     freedBytes: fold('freedBytes'),

@@ -10,6 +10,9 @@ export interface FleetRollout {
   readonly rolloutId: string;
 }
 
+/** The fleet in the result of a cluster's own rollout. */
+export const noFleet = '';
+
 /** How a cluster of a fleet's rollout has ended. */
 export interface ClusterResult {
   readonly cluster: string;
@@ -35,7 +38,12 @@ export class RolloutTable {
     rolloutId,
     snapshot,
     dueMs,
-  }: FleetRollout & { readonly snapshot: string; readonly dueMs?: number | undefined }): {
+    schedule,
+  }: FleetRollout & {
+    readonly snapshot: string;
+    readonly dueMs?: number | undefined;
+    readonly schedule?: string;
+  }): {
     readonly fresh: boolean;
     /** When the rollout first began, or was due. */
     readonly startedMs: number;
@@ -49,11 +57,12 @@ export class RolloutTable {
       if (row === null) {
         const startedMs = dueMs ?? Date.now();
         this.#tables.run(
-          'INSERT INTO rollout(fleet, rollout_id, snapshot, started_at) VALUES (?, ?, ?, ?)',
+          'INSERT INTO rollout(fleet, rollout_id, snapshot, started_at, schedule) VALUES (?, ?, ?, ?, ?)',
           fleet,
           rolloutId,
           snapshot,
           startedMs,
+          schedule ?? null,
         );
         return { fresh: true, startedMs };
       }
@@ -85,6 +94,12 @@ export class RolloutTable {
     const sql = 'SELECT snapshot FROM rollout WHERE fleet = ? AND rollout_id = ?';
     const row = this.#tables.one(sql, fleet, rolloutId);
     return row === null ? null : text(row, 'snapshot');
+  }
+
+  /** Null if no schedule has started the rollout, or one before 0.17.0. */
+  schedule({ fleet, rolloutId }: FleetRollout): string | null {
+    const sql = 'SELECT schedule FROM rollout WHERE fleet = ? AND rollout_id = ?';
+    return textOrNull(this.#tables.one(sql, fleet, rolloutId) ?? {}, 'schedule');
   }
 
   /** Durably stores a cluster's result. A later result of the same cluster replaces it. */

@@ -6,6 +6,7 @@ import type { StoreCopies } from '../backup/store-copies.ts';
 import type { FreezeTable } from '../freezes/freeze-table.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
+import type { OriginTable } from '../reports/origin-table.ts';
 import type { ReportTable } from '../reports/report-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
@@ -26,6 +27,7 @@ export interface Tables {
   readonly rollouts: RolloutTable;
   readonly runs: KeptRunTable;
   readonly reports: ReportTable;
+  readonly origins: OriginTable;
   readonly freezes: FreezeTable;
   readonly schedules: ScheduleTable;
   readonly health: HealthTable;
@@ -42,6 +44,7 @@ export const tableNames = [
   'rollouts',
   'runs',
   'reports',
+  'origins',
   'freezes',
   'schedules',
   'health',

@@ -104,6 +104,20 @@ const versions = (auditRules: string): readonly string[] => [
   ALTER TABLE change_freeze ADD COLUMN name TEXT;
   ALTER TABLE change_freeze ADD COLUMN applied INTEGER;
   `,
+  `
+  CREATE TABLE schedule_run(
+    schedule TEXT NOT NULL, run_id TEXT NOT NULL, fleet TEXT NOT NULL, at INTEGER NOT NULL,
+    triggered_by TEXT, reason TEXT, skip_reason TEXT, state TEXT, PRIMARY KEY(schedule, run_id)
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS schedule_run_fleet ON schedule_run(fleet, at);
+  CREATE TABLE start_reason(
+    subject TEXT NOT NULL, run_id TEXT NOT NULL, reason TEXT NOT NULL, PRIMARY KEY(subject, run_id)
+  ) STRICT, WITHOUT ROWID;
+  ALTER TABLE rollout ADD COLUMN schedule TEXT;
+  ALTER TABLE run_report ADD COLUMN parent TEXT;
+  ALTER TABLE notice ADD COLUMN run_id TEXT;
+  ALTER TABLE notice ADD COLUMN is_end INTEGER;
+  `,
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */
@@ -124,6 +138,8 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   change_freeze: ['id'],
   run_report: ['subject', 'run_id'],
   applied_cluster: ['cluster'],
+  schedule_run: ['schedule', 'run_id'],
+  start_reason: ['subject', 'run_id'],
 };
 
 export const sqliteMigrations = versions(`

@@ -10,6 +10,7 @@ import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
 import { markPostgres } from '../postgres/postgres-marker.ts';
+import { OriginTable } from '../reports/origin-table.ts';
 import { ReportTable } from '../reports/report-table.ts';
 import { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
@@ -86,6 +87,7 @@ class StoreThread {
         rollouts: new RolloutTable(database),
         runs: new KeptRunTable(database),
         reports: new ReportTable(database),
+        origins: new OriginTable(database),
         freezes: new FreezeTable(database),
         health: new HealthTable(database),
         schedules: new ScheduleTable(database),

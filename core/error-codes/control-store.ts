@@ -93,6 +93,13 @@ export const controlStoreErrors = {
     remedy:
       'A run has a report once it has ended, so see its status until then. Name a schedule’s run by its fleet, and a member of a rollout by its cluster. The store keeps the last 60 reports of each name.',
   },
+  'report.unfinished': {
+    ...refused,
+    httpStatus: 404,
+    message: 'Run {id} of {subject} has not ended, so it has no report yet',
+    remedy:
+      'Wait for its end, which its status shows, or name an earlier run with --id. A job can wait with "quorumshift schedule trigger <schedule> --wait".',
+  },
   'inventory.loss': {
     ...refused,
     message: 'Cannot replace the inventory without {options}: it would {effect}',

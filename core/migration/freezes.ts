@@ -45,6 +45,19 @@ export function freezesBefore({ freezes = [] }: WithFreezes, deadlineMs: number)
   return withFreezes(freezes.filter(({ fromMs }) => fromMs === null || fromMs < deadlineMs));
 }
 
+/** A run that nobody holds has ended within this time, so a later freeze does not concern it. */
+const runMs = 7 * 24 * 3_600_000;
+
+/** The freezes that stand now, and those that a run with one of these starts may meet. */
+export function freezesNear(
+  { freezes = [] }: WithFreezes,
+  { nowMs, startsMs = [nowMs] }: { readonly nowMs: number; readonly startsMs?: readonly number[] },
+): Freeze[] {
+  const meets = ({ fromMs, untilMs }: Freeze, startMs: number): boolean =>
+    (fromMs ?? -Infinity) < startMs + runMs && startMs < (untilMs ?? Infinity);
+  return freezes.filter((one) => isStanding(one, nowMs) || startsMs.some((ms) => meets(one, ms)));
+}
+
 /** A workflow may act on the store's answer for this long after it has asked. */
 export const freezesFreshMs = 15_000;
 

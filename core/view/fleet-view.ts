@@ -13,6 +13,7 @@ import {
   type ClusterReport,
 } from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
+import { endedHeadline, hadNothingToDo, type Ended } from './report-view.ts';
 import { familiesText, plannedGoal, type ReportedPolicy } from './rollout-policy.ts';
 import {
   answerTo,
@@ -74,7 +75,7 @@ export interface PinnedCluster {
     readonly source: Places;
   }[];
   /** How it ended in this rollout; null if it has not. */
-  readonly result: { readonly outcome: string; readonly reason: string | null } | null;
+  readonly result: (Ended & { readonly reason: string | null }) | null;
 }
 
 /** What the fleet's workflow does not know. Without it, the view has only the open clusters. */
@@ -360,11 +361,12 @@ function closedCluster(
   { cluster, members, result }: PinnedCluster,
   { isUnbegun, isRunning }: { readonly isUnbegun: boolean; readonly isRunning: boolean },
 ): FleetClusterView {
-  const headline = headlineOf(result?.outcome ?? (isUnbegun ? 'pending' : 'unknown'));
+  const ended = result ?? { outcome: isUnbegun ? 'pending' : 'unknown' };
+  const headline = endedHeadline(ended);
   const { state } = headline;
   const isAlike = state === 'pending' || state === 'finalized';
   const of = members.length;
-  const isCounted = isAlike || state === 'rolled-back';
+  const isCounted = (isAlike && !hadNothingToDo(ended)) || state === 'rolled-back';
   return {
     cluster,
     headline,

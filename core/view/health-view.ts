@@ -1,4 +1,5 @@
 /** The order and the words of the fleet's table, for every interface. */
+import { hadNothingToDo, type Ended } from './report-view.ts';
 
 /** The key of the problem of a cluster whose run waits for an operator. */
 const failedKey = '/failed';
@@ -63,7 +64,9 @@ export function urgencyOf(row: {
   return row.health === 'unknown' ? 1 : 0;
 }
 
-export function outcomeText({ outcome }: { readonly outcome: string }): string {
+export function outcomeText(ended: Ended): string {
+  const { outcome } = ended;
+  if (hadNothingToDo(ended)) return 'had nothing to do';
   return { finalized: 'succeeded', partly: 'partly done' }[outcome] ?? outcome.replace('-', ' ');
 }
 

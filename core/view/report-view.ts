@@ -1,5 +1,7 @@
 /** The texts of a run's report that the commands and the page share. Pure. */
+import type { NoWrites } from '../raft/no-writes.ts';
 import { bytesText, countText, durationText } from '../text/amount-text.ts';
+import { headlineOf, type Headline } from './headlines.ts';
 
 type Amount = number | null;
 
@@ -12,16 +14,25 @@ interface Sizes {
 interface Totals extends Sizes {
   readonly members: number;
   readonly finalized: number;
+  readonly unchanged?: number;
   readonly longestDowntimeMs: Amount;
 }
 
 export const figureNames = ['before', 'after', 'freed', 'downtime'] as const;
 
+const noWritesTexts: Readonly<Record<NoWrites, string>> = {
+  quorum: 'no writes',
+  election: 'no writes until an election',
+};
+
 /** The cells of a member, in the order of {@link figureNames}. */
-export function figureTexts(member: Sizes & { readonly downtimeMs: Amount }): string[] {
-  const { bytesBefore, bytesAfter, freedBytes, downtimeMs } = member;
+export function figureTexts(
+  member: Sizes & { readonly downtimeMs: Amount; readonly noWrites?: NoWrites },
+): string[] {
+  const { bytesBefore, bytesAfter, freedBytes, downtimeMs, noWrites } = member;
+  const down = `${downText(downtimeMs)}${noWrites === undefined ? '' : ` (${noWritesTexts[noWrites]})`}`;
   const sizes = [bytesBefore, bytesAfter, freedBytes];
-  return [...sizes.map((bytes) => (bytes === null ? '-' : bytesText(bytes))), downText(downtimeMs)];
+  return [...sizes.map((bytes) => (bytes === null ? '-' : bytesText(bytes))), down];
 }
 
 export function downText(downtimeMs: Amount): string {
@@ -29,8 +40,38 @@ export function downText(downtimeMs: Amount): string {
   return downtimeMs === 0 ? 'none' : durationText(downtimeMs);
 }
 
+export interface Ended {
+  readonly outcome: string;
+  readonly totals?: Pick<Totals, 'members' | 'unchanged'>;
+}
+
+/** Such a run's outcome is `finalized` too. */
+export function hadNothingToDo({ outcome, totals }: Ended): boolean {
+  return outcome === 'finalized' && totals !== undefined && totals.unchanged === totals.members;
+}
+
+export function endedHeadline(run: Ended): Headline {
+  const headline = headlineOf(run.outcome);
+  return hadNothingToDo(run) ? { ...headline, text: 'Nothing to do' } : headline;
+}
+
+/** Such as `ann, who triggered schedule weekly`. */
+export function starterText({
+  startedBy,
+  schedule,
+}: {
+  readonly startedBy: string;
+  readonly schedule?: string | undefined;
+}): string {
+  const isTriggered = schedule !== undefined && startedBy !== `schedule ${schedule}`;
+  return isTriggered ? `${startedBy}, who triggered schedule ${schedule}` : startedBy;
+}
+
 /** Such as `2 of 3 members finalized, 46 MiB freed, longest downtime 4 s`. */
-export function totalsText({ members, finalized, freedBytes, longestDowntimeMs }: Totals): string {
+export function totalsText(totals: Totals): string {
+  const { members, finalized, unchanged = 0, freedBytes, longestDowntimeMs } = totals;
+  if (members === 0) return 'no member was touched';
+  if (unchanged === members) return `${countText(members, 'member')} unchanged`;
   return [
     `${finalized} of ${countText(members, 'member')} finalized`,
     freedBytes !== null && `${bytesText(freedBytes)} freed`,

@@ -30,13 +30,15 @@ export function doneText(to: string | null): string {
 }
 
 /** Null if the workflow did not answer, here and below. */
-export function fleetProgress({ counts, total, to }: FleetView): RunProgress | null {
+export function fleetProgress({ counts, total, to, effect }: FleetView): RunProgress | null {
   if (counts === null || total === 0) return null;
   const names = Object.keys(tallyTones) as (keyof Tally)[];
   const parts = names.map((name) => ({ tone: tallyTones[name], count: counts[name] }));
+  // A cluster that had nothing to do is finalized too, but has no effect.
+  const isUnchanged = counts.finalized > 0 && counts.soaking === 0 && effect === undefined;
   return {
     parts: parts.filter(({ count }) => count > 0),
-    text: `${counts.finalized + counts.soaking} of ${countText(total, 'cluster')} ${doneText(to)}`,
+    text: `${counts.finalized + counts.soaking} of ${countText(total, 'cluster')} ${isUnchanged ? 'done' : doneText(to)}`,
   };
 }
 

@@ -3,8 +3,7 @@ import type { Labels } from '../roles.ts';
 import { durationText } from '../text/amount-text.ts';
 import { oneLine } from '../text/one-line.ts';
 import { zonedText } from '../text/zoned-time.ts';
-import { headlineOf } from './headlines.ts';
-import { totalsText } from './report-view.ts';
+import { endedHeadline, totalsText } from './report-view.ts';
 
 const stateTexts = {
   waiting: 'waits for another rollout',
@@ -34,7 +33,7 @@ export function scheduledRunText(run: Run, timeZone: string): string {
 function fateText({ progress, outcome, totals }: Run): string {
   const state = outcome ?? progress;
   if (state === undefined) return '';
-  return `: ${headlineOf(state).text.toLowerCase()}${totals ? `; ${totalsText(totals)}` : ''}`;
+  return `: ${endedHeadline({ outcome: state, ...(totals && { totals }) }).text.toLowerCase()}${totals ? `; ${totalsText(totals)}` : ''}`;
 }
 
 type Times =
@@ -47,11 +46,11 @@ interface Selection {
   readonly labels?: Labels;
 }
 
-export function whenText(when: Times, timeZone: string): string {
+export function whenText(when: Times, timeZone: string, originZone = 'UTC'): string {
   if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
   if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
   const origin = new Date((when.offsetSeconds ?? 0) * 1000).toISOString();
-  return `every ${durationText(when.everySeconds * 1000)}, counted from ${zonedText(origin, 'UTC')}`;
+  return `every ${durationText(when.everySeconds * 1000)}, counted from ${zonedText(origin, originZone)}`;
 }
 
 /** Such as `kv, orders, env=prod`, or `all`. */

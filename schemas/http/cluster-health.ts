@@ -1,6 +1,8 @@
 /** The stored state of the fleet, as the HTTP API and `fleet health` show it. */
 import { z } from 'zod';
 
+import { reportTotalsSchema } from './report.ts';
+
 const time = z.number().describe('milliseconds since 1970');
 
 const problemSchema = z.object({
@@ -20,11 +22,12 @@ const usageSchema = z.object({
 
 const resultSchema = z.object({
   atMs: time,
-  fleet: z.string(),
+  fleet: z.string().nullable().describe('null for the cluster’s own rollout'),
   rolloutId: z.string(),
   outcome: z.string(),
   reason: z.string().nullable(),
   isCompaction: z.boolean(),
+  totals: reportTotalsSchema.exactOptional(),
 });
 
 const clusterHealthSchema = z
@@ -65,10 +68,12 @@ export const scheduleRunsSchema = z
   .object({
     runs: z.array(
       z.object({
+        fleet: z.string(),
         rolloutId: z.string(),
         startedMs: time,
         clusters: z.number(),
         outcomes: z.array(z.object({ outcome: z.string(), clusters: z.number() })),
+        totals: reportTotalsSchema.exactOptional(),
         freedBytes: z.number().nullable().describe('as its clusters reported it'),
         outcome: z.string().nullable().describe('null until the run has a report'),
         longestDowntimeMs: z.number().nullable(),

@@ -164,6 +164,9 @@ export const scheduleOperationSchema = operationOf(
     schedule: z.string(),
     run: z.enum(['triggered', 'skipped', 'waiting']).describe('of a trigger').exactOptional(),
     scheduledAt: z.string().describe('names the triggered run in "result"').exactOptional(),
+    fleet: z.string().exactOptional(),
+    rolloutId: z.string().describe('of the triggered run, and of its report').exactOptional(),
+    reason: z.string().describe('why it was skipped').exactOptional(),
   }),
 );
 

@@ -34,7 +34,7 @@ interface Repair {
 
 const exact = new WeakSet<z.ZodType>();
 
-/** The same schema, for which nothing is converted. A request's body must be as the API documents. */
+/** The same schema without conversions, for a body that must be as the API documents it. */
 export function exactly<Schema extends z.ZodType>(schema: Schema): Schema {
   const copy = schema.clone();
   exact.add(copy);

@@ -2,7 +2,7 @@
  * Converts a YAML document to plain values. Aliases share the value that they name. The size of the
  * document with all aliases expanded is counted and limited, because a few lines of aliases can
  * expand beyond any memory. (The package's own conversion walks the whole document for each alias,
- * which takes minutes for a file with tens of thousands. Its merge keys are part of that conversion.)
+ * which takes minutes for a file with tens of thousands. It also applies the merge keys.)
  */
 import { isAlias, isMap, isScalar, isSeq, type Pair, type YAMLMap } from 'yaml';
 

@@ -29,14 +29,18 @@ onBothDatabases(missing('postgres'), (withStore) => {
       alter(controlDir, `INSERT INTO cluster_size VALUES ${old.join()}`);
       await store.health.putCluster(clusterCheck('a', nowMs - dayMs, 5e9));
       const run = { fleet: 'f', rolloutId: 's20260101T030000Z' };
-      await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
+      await store.rollouts.open({
+        ...run,
+        schedule: 's',
+        snapshot: await store.snapshots.put(manyRollouts(2)),
+      });
       await store.rollouts.record({ ...run, cluster: 'a', outcome: 'finalized', reason: null });
-      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: null }]);
+      expect(await store.health.scheduledRuns('s')).toMatchObject([{ freedBytes: null }]);
       const ended = { outcome: 'finalized', reason: null, freedBytes: 3e9 } as const;
       await store.rollouts.record({ ...run, cluster: 'a', ...ended });
       await store.health.putCluster(clusterCheck('a', Date.now() + 1, 1e9));
       await store.health.putCluster(clusterCheck('b', nowMs - 2 * dayMs, 1));
-      expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes: 3e9 }]);
+      expect(await store.health.scheduledRuns('s')).toMatchObject([{ freedBytes: 3e9 }]);
       expect((await store.health.history('a')).sizes).toHaveLength(keptSizes);
       expect(await fleetHealth(store)).toMatchObject([
         { cluster: 'b', health: 'unknown', problems: [{ key: 'overdue' }], lastSuccessMs: null },

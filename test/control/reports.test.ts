@@ -53,6 +53,7 @@ describe('a run’s report [OPS-27]', () => {
       expect(totals).toEqual({
         members: 4,
         finalized: 2,
+        unchanged: 0,
         bytesBefore: 63,
         bytesAfter: 11,
         freedBytes: 46,
@@ -104,8 +105,8 @@ describe('a run’s report [OPS-27]', () => {
       const [head, ...rows] = reportCsv(await read(store, 'cluster/kv'))
         .trimEnd()
         .split('\n');
-      expect(head).toMatch(/^\ufeff"run",.*"reason"$/);
-      expect(rows.map((row) => row.split(',,,,,,')[1])).toEqual([
+      expect(head).toMatch(/^\ufeff"run",.*"reason","noWrites"$/);
+      expect(rows.map((row) => row.split(',,,,,,')[1]?.slice(0, -1))).toEqual([
         `"'=1+1"`,
         `"'@SUM(A1)"`,
         '"a, ""b"" c"',

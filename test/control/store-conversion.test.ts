@@ -29,7 +29,7 @@ function headerOf(file: string): unknown {
   return JSON.parse(readFileSync(file, 'utf8').split('\n')[0] ?? '');
 }
 
-/** Makes it a store of version 5, which lacks a column and two tables. */
+/** Makes it a store of version 5, which lacks some columns and tables. */
 async function setBack(store: ControlStore): Promise<Earlier> {
   const { controlDir, postgres } = locationOf(store.controlDir);
   await store.tokens.create(token);
@@ -38,6 +38,8 @@ async function setBack(store: ControlStore): Promise<Earlier> {
   alter(
     controlDir,
     `DROP TABLE change_freeze; DROP TABLE kept_run; ALTER TABLE token DROP COLUMN labels;
+     ALTER TABLE rollout DROP COLUMN schedule; ALTER TABLE run_report DROP COLUMN parent;
+     ALTER TABLE notice DROP COLUMN run_id; ALTER TABLE notice DROP COLUMN is_end;
      ${postgres ? 'UPDATE store_version SET version = 5' : 'PRAGMA user_version=5'}`,
   );
   const database = postgres

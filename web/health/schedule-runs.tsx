@@ -2,24 +2,25 @@
 import type { VNode } from 'preact';
 
 import { bytesText } from '../../core/text/amount-text.ts';
+import { zonedText } from '../../core/text/zoned-time.ts';
+import { isKnownZone } from '../../core/time/time-zone.ts';
 import { outcomeText } from '../../core/view/health-view.ts';
-import { downText } from '../../core/view/report-view.ts';
+import { downText, hadNothingToDo } from '../../core/view/report-view.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Refused } from '../parts/refused.tsx';
-import { Time } from '../parts/time.tsx';
 import { reportLink } from '../route.ts';
 
 type Run = Schemas['ScheduleRuns']['runs'][number];
 
 export function ScheduleRuns({
   schedule,
-  fleet,
+  timeZone,
   running,
 }: {
   readonly schedule: string;
-  readonly fleet: string;
+  readonly timeZone: string;
   readonly running: number;
 }) {
   const params = { path: { schedule } };
@@ -34,7 +35,10 @@ export function ScheduleRuns({
   if (data === null || data.runs.length === 0) return null;
   return (
     <>
-      <Trends runs={data.runs.filter(({ outcome }) => outcome !== null).toReversed()} />
+      <Trends
+        timeZone={timeZone}
+        runs={data.runs.filter(({ outcome }) => outcome !== null).toReversed()}
+      />
       <div class="figures" tabIndex={0} role="region" aria-label={`Runs of ${schedule}`}>
         <table>
           <thead>
@@ -49,9 +53,7 @@ export function ScheduleRuns({
           <tbody>
             {data.runs.map((run) => (
               <tr key={run.rolloutId}>
-                <td>
-                  <Time at={run.startedMs} />
-                </td>
+                <td>{zonedText(new Date(run.startedMs).toISOString(), timeZone)}</td>
                 <td>{outcomesText(run)}</td>
                 <td>{run.freedBytes === null ? '–' : bytesText(run.freedBytes)}</td>
                 <td>{run.longestDowntimeMs === null ? '–' : downText(run.longestDowntimeMs)}</td>
@@ -59,7 +61,7 @@ export function ScheduleRuns({
                   {run.outcome === null ? (
                     '–'
                   ) : (
-                    <a href={reportLink('fleet', fleet, run.rolloutId)}>{run.rolloutId}</a>
+                    <a href={reportLink('fleet', run.fleet, run.rolloutId)}>{run.rolloutId}</a>
                   )}
                 </td>
               </tr>
@@ -72,11 +74,18 @@ export function ScheduleRuns({
 }
 
 /** @param runs those that have a report, the oldest first */
-function Trends({ runs }: { readonly runs: readonly Run[] }): VNode | null {
+function Trends({
+  runs,
+  timeZone,
+}: {
+  readonly runs: readonly Run[];
+  readonly timeZone: string;
+}): VNode | null {
   if (runs.length < 2) return null;
   const isLarge = runs.some(({ freedBytes }) => (freedBytes ?? 0) >= 2 ** 30);
   const [unit, scale] = isLarge ? ['GiB', 2 ** 30] : ['MiB', 2 ** 20];
   const shared = {
+    timeZone: isKnownZone(timeZone) ? timeZone : 'UTC',
     timesMs: runs.map(({ startedMs }) => startedMs),
     annotations: { spans: [], moments: [] },
   };
@@ -100,7 +109,9 @@ function Trends({ runs }: { readonly runs: readonly Run[] }): VNode | null {
   );
 }
 
-function outcomesText({ outcomes, clusters }: Run): string {
+function outcomesText({ outcome, totals, outcomes, clusters }: Run): string {
+  if (outcome !== null && totals && hadNothingToDo({ outcome, totals }))
+    return `${clusters} had nothing to do`;
   const left = outcomes.reduce((rest, one) => rest - one.clusters, clusters);
   const ended = outcomes.map((one) => `${one.clusters} ${outcomeText(one)}`);
   return [...ended, ...(left > 0 ? [`${left} without a result`] : [])].join(', ');

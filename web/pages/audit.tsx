@@ -1,6 +1,6 @@
 /** Who changed what, and whether the log is complete. */
 import type { VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
 import { countText } from '../../core/text/amount-text.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
@@ -24,9 +24,7 @@ const mostCharacters = 200;
 
 const everyMs = 5_000;
 
-const noFilter = { by: '', action: '', subject: '', since: '', until: '' };
-
-type Filter = typeof noFilter;
+type Filter = Readonly<Record<'by' | 'action' | 'subject' | 'since' | 'until', string>>;
 
 function pageOf(filter: Filter, cursor: string | null): Promise<AuditPage> {
   const given = Object.entries(filter).flatMap(([name, text]) => {
@@ -37,8 +35,22 @@ function pageOf(filter: Filter, cursor: string | null): Promise<AuditPage> {
   return answered(calls.GET('/v1/audit', { params: { query } }));
 }
 
-export function Audit() {
-  const [filter, setFilter] = useState(noFilter);
+function filterIn(query: string): Filter {
+  const given = new URLSearchParams(query);
+  const time = (name: string): string =>
+    Number.isNaN(Date.parse(given.get(name) ?? '')) ? '' : (given.get(name) ?? '');
+  const [by, action, subject] = [given.get('by'), given.get('action'), given.get('subject')];
+  const texts = { by: by ?? '', action: action ?? '', subject: subject ?? '' };
+  return { ...texts, since: time('since'), until: time('until') };
+}
+
+function showFiltered(filter: Filter): void {
+  const query = new URLSearchParams(Object.entries(filter).filter(([, text]) => text !== ''));
+  location.hash = `#/audit${String(query) === '' ? '' : `?${query}`}`;
+}
+
+export function Audit({ query }: { readonly query: string }) {
+  const filter = filterIn(query);
   const verifying = useTask<Verification>();
   return (
     <>
@@ -59,25 +71,27 @@ export function Audit() {
         {verifying.refusal !== null && <Refused refusal={verifying.refusal} />}
         {verifying.data !== null && <Verified {...verifying.data} />}
       </div>
-      <Filters apply={setFilter} />
-      <Lines key={JSON.stringify(filter)} filter={filter} />
+      <Filters query={query} />
+      <Lines key={query} filter={filter} />
     </>
   );
 }
 
 /** A run's own lines, and the kinds of requests, such as `fleet` for `fleet.stop`. */
 const ofRuns = ['start', 'approve', 'pause', 'stop', 'resume', 'rollback', 'complete', 'abandon'];
-const actions = [...ofRuns, 'fleet', 'cluster', 'migration', 'freeze', 'schedule', 'token'];
+const kinds = ['fleet', 'cluster', 'migration', 'freeze', 'schedule', 'inventory', 'token'];
+const actions = [...ofRuns, 'trigger', 'skip', ...kinds];
 
-function Filters({ apply }: { readonly apply: (filter: Filter) => void }): VNode {
-  const [typed, setTyped] = useState(noFilter);
+function Filters({ query }: { readonly query: string }): VNode {
+  const [typed, setTyped] = useState(filterIn(query));
+  useLayoutEffect(() => setTyped(filterIn(query)), [query]);
   const bound = (key: keyof Filter) => ({
     value: typed[key],
     set: (text: string) => setTyped((before) => ({ ...before, [key]: text })),
   });
   const submit = (event: Event): void => {
     event.preventDefault();
-    apply(typed);
+    showFiltered(typed);
   };
   return (
     <form class="panel" role="search" onSubmit={submit}>

@@ -11,7 +11,7 @@ import { Bar } from '../parts/progress.tsx';
 import { Refused } from '../parts/refused.tsx';
 import { Since, Time } from '../parts/time.tsx';
 import { VirtualList } from '../parts/virtual-list.tsx';
-import { linkTo } from '../route.ts';
+import { linkTo, reportLink } from '../route.ts';
 import { StartLink } from '../start/start-link.tsx';
 import { Interrupted } from './interrupted.tsx';
 import { familyOf, withShortDigests } from '../wording.ts';
@@ -83,6 +83,9 @@ function Lists({ state }: { readonly state: OverviewState }) {
         </p>
       )}
       {state.ended.length > 0 && <Ended ended={state.ended} />}
+      <p class="soft">
+        <a href="#/reports">Reports of earlier runs</a>
+      </p>
     </>
   );
 }
@@ -209,6 +212,7 @@ function runRow({ kind, name, id, headline, phase, startedAt, fleet, progress }:
   );
 }
 
+/** The screen of a name shows its newest run, so a row links to its own run's report. */
 function Ended({ ended }: { readonly ended: OverviewState['ended'] }) {
   return (
     <section>
@@ -216,7 +220,10 @@ function Ended({ ended }: { readonly ended: OverviewState['ended'] }) {
       <ul class="rows">
         {ended.map(({ kind, name, id, run, closedAt, outcome }) => (
           <li key={`${kind}/${name}/${closedAt}`}>
-            <a class="row" href={linkTo(kind, name)}>
+            <a
+              class="row"
+              href={outcome === null ? linkTo(kind, name) : reportLink(kind, name, id)}
+            >
               <span class="name">
                 {name}
                 <small>{kind}</small>

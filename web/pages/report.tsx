@@ -3,15 +3,23 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
 import { headlineOf } from '../../core/view/headlines.ts';
-import { figureNames, figureTexts, sizesText, totalsText } from '../../core/view/report-view.ts';
+import {
+  endedHeadline,
+  figureNames,
+  figureTexts,
+  sizesText,
+  starterText,
+  totalsText,
+} from '../../core/view/report-view.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
+import { ownTimeZone } from '../clock.ts';
 import { Facts } from '../parts/facts.tsx';
 import { Badge, Mark } from '../parts/mark.tsx';
 import { Loading, Panel } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
 import { Time } from '../parts/time.tsx';
-import type { RunKind } from '../route.ts';
+import { reportLink, type RunKind } from '../route.ts';
 import { capitalized, personOf } from '../wording.ts';
 
 type FinalReport = Schemas['FinalReport'];
@@ -46,27 +54,31 @@ export function Report(named: Named): VNode {
           <h1>
             Report of {named.kind} {named.name}
           </h1>
-          {data !== null && <Badge {...headlineOf(data.outcome)} />}
+          {data !== null && <Badge {...endedHeadline(data)} />}
         </div>
       </div>
       {refusal !== null && <Refused refusal={refusal} />}
       {data === null && refusal === null && <Loading />}
       {data !== null && <Summary {...data} />}
-      {data !== null && <Members {...data} />}
+      {data !== null && data.members.length > 0 && <Members {...data} />}
     </>
   );
 }
 
 function Summary(report: FinalReport): VNode {
-  const { id, reason, startedMs, startedBy, approvedBy, endedMs, totals } = report;
+  const { id, parent, schedule, reason, startedMs, startedBy, approvedBy, endedMs, totals } =
+    report;
+  const fleet = parent?.split('/')[1] ?? null;
   return (
-    <Panel title="Summary">
+    <Panel title="Summary" note={`times are in ${ownTimeZone}`}>
       <Facts
         facts={{
           Run: id,
           Reason: reason,
           Started: startedMs === null ? null : <Time at={startedMs} />,
-          'Started by': startedBy && personOf(startedBy),
+          'Started by': startedBy && starterText({ startedBy: personOf(startedBy), schedule }),
+          'Started because': report.startReason ?? null,
+          'Part of': fleet && <a href={reportLink('fleet', fleet, id)}>fleet {fleet}</a>,
           'Approved by': approvedBy.map(personOf).join(', ') || null,
           Ended: <Time at={endedMs} />,
           Total: totalsText(totals),

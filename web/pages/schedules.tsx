@@ -44,6 +44,9 @@ export function Schedules() {
       {data?.items.map((schedule) => (
         <One key={schedule.schedule} schedule={schedule} onDone={again} />
       ))}
+      <p class="soft">
+        <a href="#/reports">Reports of earlier runs</a>, also of deleted schedules
+      </p>
     </>
   );
 }
@@ -81,7 +84,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
           Fleet: hasRun ? <a href={linkTo('fleet', fleet)}>{fleet}</a> : fleet,
           Selection: schedule.selection?.labels && selectedText(schedule.selection),
           Clusters: clustersText(schedule),
-          When: whenText(schedule.when, schedule.timeZone),
+          When: whenText(schedule.when, schedule.timeZone, schedule.timeZone),
           'Next runs': paused
             ? 'none while it is paused'
             : next.length === 0
@@ -100,7 +103,9 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         }}
       />
       {goal && <Goal summary={goal} />}
-      {hasRun && <ScheduleRuns schedule={name} fleet={fleet} running={schedule.running} />}
+      {hasRun && (
+        <ScheduleRuns schedule={name} timeZone={schedule.timeZone} running={schedule.running} />
+      )}
     </section>
   );
 }

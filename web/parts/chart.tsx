@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
 
+import { zonedText } from '../../core/text/zoned-time.ts';
 import { timeText } from '../clock.ts';
 
 export interface Line {
@@ -23,6 +24,8 @@ interface ChartOptions {
   /** One or two. */
   readonly lines: readonly Line[];
   readonly annotations: Annotations;
+  /** By default the browser's. */
+  readonly timeZone?: string;
 }
 
 const height = 150;
@@ -35,7 +38,7 @@ const markedSeconds = 15 * 60;
 const marginSeconds = 5;
 
 export function Chart(options: ChartOptions) {
-  const { title, unit, timesMs, lines } = options;
+  const { title, unit, timesMs, lines, timeZone } = options;
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | null>(null);
   const latest = useRef(options);
@@ -70,7 +73,7 @@ export function Chart(options: ChartOptions) {
     <figure>
       <figcaption>
         <strong>{title}</strong>
-        <small>{atMs !== undefined && timeText(atMs, { seconds: true })}</small>
+        <small>{atMs !== undefined && captionText(atMs, timeZone)}</small>
         <span class="legend">
           {lines.map(({ label, values }, i) => (
             <small key={label} class={`key line-${i}`}>
@@ -82,6 +85,11 @@ export function Chart(options: ChartOptions) {
       <div ref={box} aria-hidden="true" class="chart" />
     </figure>
   );
+}
+
+function captionText(atMs: number, timeZone: string | undefined): string {
+  if (timeZone === undefined) return timeText(atMs, { seconds: true });
+  return zonedText(new Date(atMs).toISOString(), timeZone);
 }
 
 function tickText(time: Date, stepSeconds: number): string {
@@ -115,7 +123,12 @@ function settingsFor(
       .filter((at) => at > first - markedSeconds);
     return [Math.min(first, last - leastSeconds, ...marks), last];
   };
+  const tzDate = (seconds: number): Date => {
+    const [time, { timeZone }] = [new Date(seconds * 1000), latest()];
+    return timeZone === undefined ? time : UPlot.tzDate(time, timeZone);
+  };
   return {
+    tzDate,
     width: element.clientWidth,
     height,
     padding: [18, 24, 0, 0],
@@ -132,7 +145,7 @@ function settingsFor(
         space: 80,
         grid: { show: false },
         values: (_plot, ticks, _axis, _space, step) =>
-          ticks.map((tick) => tickText(new Date(tick * 1000), step)),
+          ticks.map((tick) => tickText(tzDate(tick), step)),
       },
       { ...axis, size: 44, space: 28, grid: { stroke: colour('--line'), width: 1 } },
     ],

@@ -1,6 +1,12 @@
 /** Asks the server for the plan of a draft. The plans of all kinds get one shape. */
+import { Coverage } from '../../core/migration/inventory-coverage.ts';
 import { isLeftAlone } from '../../core/migration/compaction.ts';
-import { standingAt, withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
+import {
+  standingAt,
+  withFreezes,
+  type Freeze,
+  type WithFreezes,
+} from '../../core/migration/freezes.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import type { Tone } from '../../core/view/headlines.ts';
 import { change, newKey, type Schemas } from '../api.ts';
@@ -110,6 +116,20 @@ export async function check(draft: Draft, cluster: string): Promise<CheckedClust
     ...withFreezes(plan.freezes),
     warnings: warnings.filter(({ reason }) => !shown.has(reason)).map(textOf),
   };
+}
+
+/** The plan with the freezes that the page knows now, because it may be open for hours. */
+export function withPresentFreezes(
+  { freezes: planned = [], ...plan }: Plan,
+  known: { readonly freezes: readonly Freeze[] | null; readonly clusters: readonly Cluster[] },
+): Plan {
+  const names = [
+    ...plan.checked.map(({ cluster }) => cluster),
+    ...plan.waves.flatMap((wave) => wave.clusters),
+  ];
+  const positionsOf = new Coverage(known.clusters).positionsIn(names);
+  const present = known.freezes?.filter((one) => positionsOf(one).length > 0);
+  return { ...plan, ...withFreezes(present ?? planned) };
 }
 
 /** A rollout skips a member that is on its target already. A single migration is refused. */

@@ -1,7 +1,7 @@
 /** The plan of a draft with its checks, and the button that starts it. */
-import { useEffect } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 
-import { frozenRunText, zonedFreezeText } from '../../core/migration/freezes.ts';
+import { freezesNear, frozenRunText, zonedFreezeText } from '../../core/migration/freezes.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
@@ -11,6 +11,7 @@ import { Concerned } from '../actions/concerned.tsx';
 import { useChange, useTask } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { ownTimeZone } from '../clock.ts';
+import { freezes } from '../freezes/freezes.ts';
 import { Facts, Lines } from '../parts/facts.tsx';
 import { TextField } from '../parts/field.tsx';
 import { Findings } from '../parts/findings.tsx';
@@ -23,7 +24,7 @@ import { linkTo } from '../route.ts';
 import { grantsText, mayUse } from '../session.ts';
 import { isOfMany, migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
 import type { Cluster, Draft } from './draft.ts';
-import { check, outlookOf, planOf, verdictOf } from './plan.ts';
+import { check, outlookOf, planOf, verdictOf, withPresentFreezes } from './plan.ts';
 import type { CheckedCluster, Outlook, Plan } from './plan.ts';
 import { refusedFields, type RefusedFields } from './refused-fields.ts';
 
@@ -39,7 +40,12 @@ export function Review(reviewed: Reviewed) {
   const { draft, stored } = reviewed;
   const { clusters } = stored.inventory;
   const planning = useTask<Plan>();
-  const { data: plan, refusal } = planning;
+  const { data: planned, refusal } = planning;
+  const known = freezes.value;
+  const plan = useMemo(
+    () => planned && withPresentFreezes(planned, { freezes: known, clusters }),
+    [planned, known],
+  );
   const again = () => planning.run(() => planOf(draft, clusters));
   useEffect(again, []);
   useEffect(() => {
@@ -56,15 +62,17 @@ export function Review(reviewed: Reviewed) {
     planning.run(async () => ({ ...known, checked: [...known.checked, await check(draft, name)] }));
   const [next] = unchecked;
   const outlook = plan && outlookOf(plan, draft, Date.now());
+  const startsMs = plan?.times?.next.map((iso) => Date.parse(iso));
+  const near = freezesNear(plan ?? {}, { nowMs: Date.now(), ...(startsMs && { startsMs }) });
   const isReady = outlook?.mayStart === true;
   return (
     <div class="columns">
       <div>
         <div role="status">{refusal === null && <Verdict {...(outlook ?? checking)} />}</div>
         {refusal !== null && <Refused refusal={refusal} />}
-        {plan?.freezes?.map((one) => (
+        {near.map((one) => (
           <p key={one.id} class="callout tone-held">
-            {zonedFreezeText(one, ownTimeZone)}
+            {zonedFreezeText(one, draft.kind === 'schedule' ? draft.timeZone : ownTimeZone)}
           </p>
         ))}
         {plan !== null && plan.waves.length > 0 && <Waves plan={plan} draft={draft} />}

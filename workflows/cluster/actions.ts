@@ -4,6 +4,7 @@ import { workflowInfo } from '@temporalio/workflow';
 import { contractVersion } from '../../core/ids.ts';
 import { memberAttemptOf, memberMigrationId } from '../../core/migration/member-input.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
+import { noWritesOf } from '../../core/raft/no-writes.ts';
 import { hasTrait } from '../../core/raft/programs.ts';
 import { isSameRaftId } from '../../core/raft/raft-id.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -35,7 +36,12 @@ import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
 import { markHandled } from './member/failure.ts';
-import { decideFinalize, grantPermission, noteFinalizeSent } from './member/ordered.ts';
+import {
+  decideFinalize,
+  grantPermission,
+  noteFinalizeSent,
+  noteNoWrites,
+} from './member/ordered.ts';
 import { adoptMigration, becomeSkipped, noteRollbackSent } from './member/progress.ts';
 import { noteRecorded, noteSettled } from './member/record.ts';
 import { isGone } from './member/removal.ts';
@@ -284,6 +290,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     noteRecorded(member, 'maybe');
     grantPermission(member, proof?.digest ?? '', nowMs);
     if (proof === null) {
+      noteNoWrites(member, noWritesOf(state.checks.group, name));
       const notAfterMs = Math.min(closesMs ?? Infinity, expiresMs);
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
     } else {

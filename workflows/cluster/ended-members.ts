@@ -4,12 +4,16 @@ import { candidateOf, memberEffect, type Member } from './members.ts';
 
 export function endedMember(member: Member): EndedMember {
   const { spec, report } = member;
+  const { effect } = memberEffect(member);
+  const { noWrites } = member.ordered;
   return {
     member: spec.member,
     host: spec.host,
     outcome: outcomeOf(member),
     reason: member.reason ?? report?.reason ?? null,
-    effect: memberEffect(member).effect,
+    effect,
+    // The permission to stop may not have been used.
+    ...(noWrites !== undefined && effect?.downtimeMs !== undefined && { noWrites }),
     isLive: candidateOf(member).staysUp || member.checked.size?.mode === 'live',
   };
 }

@@ -1,4 +1,6 @@
 /** Carries out what a fleet's rollout does next. */
+import { workflowInfo } from '@temporalio/workflow';
+
 import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { freezeText } from '../../core/migration/freezes.ts';
@@ -48,8 +50,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
   async open({ state, log }) {
     const { fleet, rolloutId, snapshot, requestedBy, dueMs, resume } = state.request;
+    const { schedule } = workflowInfo().memo ?? {};
+    const origin = typeof schedule === 'string' && { schedule };
     const { fresh, startedMs } = await untilStored(state, () =>
-      storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
+      storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs, ...origin }),
     );
     await readStored(state, (hold) => takeKeptHold(state, log, hold));
     // A start line after the end would say that the abandon was undone.

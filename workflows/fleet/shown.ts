@@ -6,7 +6,7 @@ import { waitRuleOf } from '../../core/view/waits.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { noticeIds } from '../shared/notices.ts';
-import { storeCalls } from '../shared/store-calls.ts';
+import { ofRun, storeCalls } from '../shared/store-calls.ts';
 import { attentionOf, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { noteWave } from './parts/waves.ts';
@@ -92,7 +92,8 @@ export async function sendNotices(state: FleetState): Promise<never> {
     if (first === undefined) continue;
     const notice = { ...first, id: first.id ?? nextId(first.kind) };
     state.notices = [notice, ...later];
-    await untilStored(state, () => storeCalls().notify({ ...notice, subject }));
+    const whole = ofRun({ ...notice, subject }, { isEnd: notice.kind === 'ended' });
+    await untilStored(state, () => storeCalls().notify(whole));
     state.notices = state.notices.slice(1);
   }
 }

@@ -98,6 +98,8 @@ async function migrate(run: FleetRun, isStored: () => boolean): Promise<MigrateF
     `the rollout ${rolloutId} has ended: ${outcome}`,
     totalEffectText(knownEffect(state).effect),
   ];
+  // The notification takes its outcome and its totals from the report.
+  await condition(() => log.isWritten);
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered && isStored() && allHandlersFinished());

@@ -37,7 +37,7 @@ import { attributePairs } from '../shared/attributes.ts';
 import { keepMarked } from '../shared/checkpoint.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
-import { storeCalls } from '../shared/store-calls.ts';
+import { ofRun, storeCalls } from '../shared/store-calls.ts';
 import { RunPermit } from './run-permit.ts';
 
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
@@ -187,19 +187,28 @@ async function giveUp(
   state: keyof typeof fates,
   why: string,
 ): Promise<ScheduledFleetResult> {
-  const { schedule, rolloutId } = run;
+  const { schedule, fleet, rolloutId } = run;
   const [subject, reason] = [
     `schedule/${schedule}`,
     `${rolloutId} ${fates[state]}, because ${why}`,
   ];
   await report(run, state, { reason: why });
-  await storeCalls().notify({ kind: 'failed', subject, text: reason });
+  await storeCalls().notify(
+    ofRun({ kind: 'failed', subject, text: reason }, { runId: rolloutId, isEnd: true }),
+  );
   const line = {
     by: `schedule ${schedule}`,
     action: 'schedule.skip',
     subject,
     reason,
     digests: [],
+    ending: {
+      id: rolloutId,
+      outcome: 'skipped',
+      reason: why,
+      endedMs: Date.now(),
+      unbegun: { schedule, fleet, state },
+    },
   };
   await storeCalls().audit({ id: `${subject}/${workflowInfo().runId}/skip`, ...line });
   return { outcome: 'skipped', rolloutId, reason };
@@ -238,7 +247,7 @@ async function start(
           ...signed,
         },
       ],
-      memo: { rolloutId, snapshot },
+      memo: { rolloutId, snapshot, schedule },
       typedSearchAttributes: attributePairs(searchAttributes, {
         QuorumshiftFleet: fleet,
         QuorumshiftState: 'running',

@@ -6,7 +6,7 @@ import { condition, workflowInfo } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
-import { storeCalls } from './store-calls.ts';
+import { ofRun, storeCalls } from './store-calls.ts';
 
 export interface NoticeEvent extends Omit<Notice, 'subject'> {
   /** The same for as long as the event lasts. */
@@ -83,7 +83,7 @@ export function keepNotifying(
         const id = (notified[idField(key)] ??= nextId(kind));
         // If the store refuses the notification, it logs the reason itself.
         await storeCalls()
-          .notify({ id, kind, subject, text })
+          .notify(ofRun({ id, kind, subject, text }, { isEnd: key === 'ended' }))
           .catch(() => {});
       }
       delete notified[idField(key)];

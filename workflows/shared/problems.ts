@@ -11,7 +11,7 @@ import { automaticText } from '../../core/situation/sentences.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { noOutage, type Outage } from '../../core/view/outage-view.ts';
 import { noticeIds } from './notices.ts';
-import { storeCalls } from './store-calls.ts';
+import { ofRun, storeCalls } from './store-calls.ts';
 
 export interface RunProblem {
   readonly kind: Notice['kind'];
@@ -145,7 +145,7 @@ async function send(lastNotice: Told, notice: Notice): Promise<void> {
   lastNotice.unconfirmed = notice;
   // If the store refuses the notification, it logs the reason itself.
   await storeCalls()
-    .notify(notice)
+    .notify(ofRun(notice))
     .catch(() => {});
   delete lastNotice.unconfirmed;
   lastNotice.atMs = Date.now();

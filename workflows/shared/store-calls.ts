@@ -1,7 +1,8 @@
 /** Proxy of the control plane's own store. */
-import { proxyActivities } from '@temporalio/workflow';
+import { proxyActivities, workflowInfo } from '@temporalio/workflow';
 
-import type { StoreActivities } from '../../activities/contract.ts';
+import type { Notice, StoreActivities } from '../../activities/contract.ts';
+import type { NoticeOfRun } from '../../control/notifications/notification-table.ts';
 import { storeTaskQueue } from '../../core/ids.ts';
 
 /**
@@ -15,4 +16,10 @@ export function storeCalls(startToCloseTimeout = 30_000) {
     startToCloseTimeout,
     retry: { initialInterval: 500, backoffCoefficient: 2, maximumInterval: 10_000 },
   });
+}
+
+/** Adds its run to a notification. By default, that is the run of this workflow. */
+export function ofRun(notice: Notice, given: NoticeOfRun = {}): Notice & NoticeOfRun {
+  const { migrationId, rolloutId: runId = migrationId } = workflowInfo().memo ?? {};
+  return { ...notice, ...(typeof runId === 'string' && { runId }), ...given };
 }

@@ -84,13 +84,13 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
       .poll(() => run('schedule', 'show', 'weekly'))
       .toMatch(/began .*: (fail|a cluster needs)/);
     expect(await run('fleet', 'list')).not.toMatch(/in progress/i);
-    expect(await run('report', 'prod')).toMatch(/^3 error \[report.not-found\]/);
+    expect(await run('report', 'prod')).toMatch(/^3 error \[report.unfinished\]/);
     await fleet.mend('b');
     await plane.fleets.resume('prod');
     const { rolloutId, totals } = await plane.schedules.result(started);
     runs.push(rolloutId);
     const report = await plane.fleets.report('prod');
-    expect(report).toMatchObject({ id: rolloutId, startedBy: 'schedule weekly', totals });
+    expect(report).toMatchObject({ id: rolloutId, schedule: 'weekly', totals });
     const measured = { bytesBefore: expect.any(Number), downtimeMs: expect.any(Number) };
     const moved = { outcome: 'finalized', proof: expect.any(String), ...measured };
     const ofCluster = [{ outcome: 'unchanged' }, moved, { outcome: 'unchanged' }];
@@ -133,7 +133,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
       expect([await accessibilityProblems(page), browser.complaints]).toEqual([[], []]);
       await page.goto(`${fleet.apiUrl}/#/clusters/a`);
       await page.getByRole('link', { name: 'Show the report of this run' }).click();
-      await page.getByText('0 of 3 members finalized').waitFor();
+      await page.getByText('3 members unchanged').waitFor();
     },
   );
 

@@ -18,7 +18,10 @@ const weights: readonly (readonly [RegExp, number])[] = [
   [/^(e2e\/machines\/|e2e\/failures\/starved|e2e\/cluster\/five-nodes|integrations\/braft\/)/, 3],
   // Clusters and fleets, with an agent for each machine.
   [/^e2e\/(cluster|fleet|hashicorp|signing|demo|failures\/kill|replica\/adopt)/, 2],
-  [/^(docs\/.*tutorial|soak\/live-soak|web\/(starting|steering|forms|incident|live-))/, 2],
+  [
+    /^(docs\/.*tutorial|soak\/live-soak|web\/(starting|steering|forms|scheduled|incident|live-))/,
+    2,
+  ],
 ];
 
 export function weightOf(file: string): number {

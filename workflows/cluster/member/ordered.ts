@@ -1,4 +1,5 @@
 /** The rollout's orders to a member's migration that are still in force. */
+import type { NoWrites } from '../../../core/raft/no-writes.ts';
 import type { KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 import type { MemberOrder } from '../../messages.ts';
 
@@ -11,6 +12,8 @@ export class Ordered {
   isBack = false;
   /** The permission that was given last: for which proof, and when. */
   granted: { readonly digest: string; readonly atMs: number } | null = null;
+  /** What a permitted stop has cost the cluster. Absent if it kept taking writes. */
+  noWrites?: NoWrites;
   /** Who finalizes it, and when that was sent. */
   final: {
     readonly by: string;
@@ -41,6 +44,11 @@ export function forgetRollbackOrder({ ordered }: Whole): void {
 
 export function grantPermission({ ordered }: Whole, digest: string, atMs: number): void {
   ordered.granted = { digest, atMs };
+}
+
+/** A member that is stopped twice keeps the worse cost. */
+export function noteNoWrites({ ordered }: Whole, cost: NoWrites | null): void {
+  if (cost !== null && ordered.noWrites !== 'quorum') ordered.noWrites = cost;
 }
 
 export function forgetPermission({ ordered }: Whole): void {

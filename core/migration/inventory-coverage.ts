@@ -1,12 +1,18 @@
 /** Which clusters of one inventory a freeze covers (OPS-21). Pure. */
-import type { Freeze } from '../../core/migration/freezes.ts';
-import { hasLabels } from '../../core/roles.ts';
-import type { DeclaredCluster } from '../inventory/inventory-file.ts';
+import { hasLabels, type Labels } from '../roles.ts';
+import type { Freeze } from './freezes.ts';
+
+/** What a freeze depends on. */
+interface DeclaredCluster {
+  readonly cluster: string;
+  readonly labels: Labels;
+  readonly members: readonly { readonly host: string; readonly process: string | null }[];
+}
 
 type Named = Pick<Freeze, 'cluster' | 'labels'>;
 
 export class Coverage {
-  readonly #labels: ReadonlyMap<string, DeclaredCluster['labels']>;
+  readonly #labels: ReadonlyMap<string, Labels>;
   /** By cluster, the sets of clusters that stop together with one of its members. */
   readonly #processes = new Map<string, Set<string>[]>();
 
