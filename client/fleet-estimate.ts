@@ -31,6 +31,8 @@ interface FleetToPlan {
   readonly measure: number;
   readonly clusters: Pick<Clusters, 'plan'>;
   readonly onProgress?: PlanProgress | undefined;
+  /** False for a machine that is known to have no agent. */
+  readonly isConnected?: (host: string) => Promise<boolean | null>;
 }
 
 const clustersAtOnce = 10;
@@ -87,13 +89,16 @@ export async function planFleet(given: FleetToPlan): Promise<FleetEstimate> {
 
 /** Clusters that share a machine take turns, because each check reads its disk and times that. */
 async function measureFirst(given: FleetToPlan): Promise<Map<string, Measured>> {
-  const { clusters, onProgress } = given;
+  const { clusters, onProgress, isConnected = async () => null } = given;
   const first = given.rollouts.slice(0, given.measure);
   const pending = new Set(first.map(({ cluster }) => cluster));
   const [limit, turns] = [pLimit(clustersAtOnce), new Map<string, Promise<unknown>>()];
   onProgress?.([...pending], first.length);
+  const machines = [...new Set(first.flatMap(({ members }) => members.map(({ host }) => host)))];
+  const connected = await limit.map(machines, (host) => isConnected(host));
+  const silent = new Set(machines.filter((_, i) => connected[i] === false));
   const all = first.map(async (rollout) => {
-    const hosts = rollout.members.map(({ host }) => host);
+    const hosts = rollout.members.map(({ host }) => host).filter((host) => !silent.has(host));
     const measuring = Promise.all(hosts.flatMap((host) => turns.get(host) ?? [])).then(() =>
       limit(() => measureCluster(clusters, rollout)),
     );

@@ -14,6 +14,7 @@ import type { SchedulePlan } from '../../schemas/http/schedule.ts';
 import { planFleet, type PlanProgress } from '../fleet-estimate.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { ClusterClient } from '../temporal/cluster-client.ts';
+import { isConnected } from '../temporal/connected-machines.ts';
 import { ScheduleClient } from '../temporal/schedule-client.ts';
 import type { Editor } from './pinning.ts';
 import { withStored } from './stored-settings.ts';
@@ -83,6 +84,13 @@ export async function planNextRun(
     ...one,
   }));
   const clusters = new ClusterClient(options);
-  const estimate = await planFleet({ fleet, rollouts, measure, clusters, onProgress });
+  const estimate = await planFleet({
+    fleet,
+    rollouts,
+    measure,
+    clusters,
+    onProgress,
+    isConnected: (host) => isConnected(editor.client, host),
+  });
   return { schedule, next: next[0] ?? null, timeZone, notes, ...estimate, ...withFreezes(freezes) };
 }

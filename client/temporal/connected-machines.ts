@@ -32,7 +32,8 @@ export async function missingAgent(
     : `${missing}; connected machines include ${names.join(', ')}`;
 }
 
-function isConnected(client: Client, host: string): Promise<boolean | null> {
+/** Null if the server does not say. */
+export function isConnected(client: Client, host: string): Promise<boolean | null> {
   return recentPollers(client, { name: hostControlTaskQueue(host), kind: 'activity' }).then(
     (pollers) => pollers.length > 0,
     () => null,

@@ -26,29 +26,31 @@ function rolloutOn(cluster: string, host: string): ClusterRollout {
   return clusterRolloutSchema.parse({ ...run, cluster, members });
 }
 
-test('a fleet’s plan waits for silent clusters together, unless they share a machine', async () => {
-  const rollouts = [rolloutOn('a', 'h1'), rolloutOn('b', 'h2'), rolloutOn('c', 'h1')];
+test('a fleet’s plan checks clusters together, unless they share a connected machine', async () => {
+  const rollouts = [
+    rolloutOn('a', 'h1'),
+    rolloutOn('b', 'off'),
+    rolloutOn('c', 'h1'),
+    rolloutOn('d', 'off'),
+  ];
   const asked = new Map<string, (error: Error) => void>();
   const progress: string[] = [];
   const planning = planFleet({
     fleet: 'f',
     rollouts,
-    measure: 3,
+    measure: 4,
+    isConnected: async (host) => host !== 'off',
     clusters: { plan: ({ cluster }) => new Promise((_, reject) => asked.set(cluster, reject)) },
     onProgress: (pending) => progress.push(pending.join('')),
   });
-  for (const [silent, begun] of [
-    ['b', 'ab'],
-    ['a', 'ab'],
-    ['c', 'abc'],
-  ] as const) {
+  for (const silent of 'bdac') {
     await turn();
-    expect([...asked.keys()].join('')).toBe(begun);
+    expect([...asked.keys()].join('')).toBe(silent === 'c' ? 'abdc' : 'abd');
     asked.get(silent)?.(new Error(`${silent} is silent`));
   }
   const { clusters } = await planning;
   expect(clusters.map(({ refusals }) => refusals)).toEqual(
-    ['a', 'b', 'c'].map((one) => [`${one} is silent`]),
+    ['a', 'b', 'c', 'd'].map((one) => [`${one} is silent`]),
   );
-  expect(progress).toEqual(['abc', 'ac', 'c', '']);
+  expect(progress).toEqual(['abcd', 'acd', 'ac', 'c', '']);
 });
