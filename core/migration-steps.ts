@@ -1,7 +1,8 @@
 /**
  * The steps of each mode in their order, each beside the compensations that undo it. A step is one
- * retryable activity, and so is a compensation. `phases.ts` derives the state machine from these
- * tables, and `activities/step-runner/step-bodies.ts` has the same tables with the steps' code.
+ * retryable activity, and so is a compensation. A step that `follows` (phase-table.ts) is first
+ * tried in the previous step's activity. `phases.ts` derives the state machine from these tables,
+ * and `activities/step-runner/step-bodies.ts` has the same tables with the steps' code.
  */
 import type { phases } from './phase-table.ts';
 
