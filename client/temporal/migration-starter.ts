@@ -174,9 +174,7 @@ export class MigrationStarter {
    * Builds the migration's input from a request. It loads the schemas and storage families on
    * demand, because only a start or a plan needs them.
    */
-  async parse(
-    request: MigrationRequest,
-  ): Promise<{
+  async parse(request: MigrationRequest): Promise<{
     input: MigrationInput;
     chosen: Partial<Safeguards>;
     gates: MigrationGates | undefined;

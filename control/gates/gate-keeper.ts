@@ -67,7 +67,9 @@ export class GateKeeper {
   /** A query that names a member is asked for each, and the worst answer counts. */
   async #askQuery(gate: QueryGate, question: GateQuestion): Promise<GateAnswer> {
     const { fleet, cluster, moment, members, labels } = question;
-    const labelled = Object.entries(labels).map(([name, value]) => [`labels.${name}`, value]);
+    const labelled = Object.entries(labels).map(
+      ([name, value]) => [`labels.${name}`, value] as const,
+    );
     const common = { fleet: fleet ?? '', cluster, moment, ...Object.fromEntries(labelled) };
     const absent = placeholdersOf(gate.query).find(
       (name) => name.startsWith('labels.') && !(name in common),

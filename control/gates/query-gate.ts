@@ -74,7 +74,7 @@ function answerOf(answer: GateAnswer['answer'], value: number, reason: string): 
 async function textOf({ body }: Response): Promise<string | null> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of body ?? []) {
+  for await (const piece of (body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += piece.length;
     if (bytes > mostBytes) return null;
     pieces.push(piece);

@@ -11,7 +11,6 @@ import { text } from 'node:stream/consumers';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
-import type { Finding } from '../../activities/contract.ts';
 import { createGateActivities } from '../../activities/control/gate-activities.ts';
 import { GateKeeper, type GateQuestion } from '../../control/gates/gate-keeper.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
@@ -152,10 +151,9 @@ test('a check asks the queries, and runs no command [ROLL-10]', async () => {
     names: { soak: [...Object.keys(gates), 'typo'] },
     subject: { ...question, fleet: null },
   };
-  const findings = await new MockActivityEnvironment()
-    .run(checkGates, check)
-    .finally(() => store.close());
-  expect((findings as Finding[]).map(({ status }) => status).join(' ')).toBe(
+  const findings = await new MockActivityEnvironment().run(checkGates, check);
+  await store.close();
+  expect(findings.map(({ status }) => status).join(' ')).toBe(
     'passed warning failed unchecked unchecked failed',
   );
   expect(existsSync(join(controlDir, 'ran'))).toBe(false);
