@@ -21,7 +21,7 @@ const itemsOf = (version: string): Item[] =>
     value: Buffer.from(`value${1000 + i}${version}`.padEnd(900)),
   }));
 
-/** A server whose disk counts the reads of the old file, and may return a wrong page for a while. */
+/** A server whose disk counts the reads of the old file, and may return a wrong page. */
 async function server() {
   const vault = vaultAt(await scratch());
   await vault.install(disk);
@@ -87,7 +87,7 @@ describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', 
   });
 
   test.each([
-    { what: 'lost', change: (path: string) => takeEarlyRead(path) },
+    { what: 'lost', change: async (path: string) => void takeEarlyRead(path) },
     { what: 'outdated', change: (path: string) => writeItems(disk, path, itemsOf('b')) },
     { what: 'outdated in the same pages', change: (path: string) => replaceIn(path, 'ue1', 'ue2') },
   ])('reads the old file again if the list is $what', async ({ change }) => {

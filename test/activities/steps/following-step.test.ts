@@ -116,7 +116,7 @@ describe('a step that needs no decision [OPS-5]', () => {
     await rename(`${root}/data`, `${root}/away`);
     expect(await run(call)).not.toHaveProperty('follower');
     expect(next()).toMatchObject({ phase: 'admit', request: { step: call.request.step + 2 } });
-    await expect(run()).rejects.toThrow();
+    await expect(run()).rejects.toHaveProperty('code');
     await rename(`${root}/away`, `${root}/data`);
     expect((await run({ ...next(), attempt: attemptOf(2) })).result).toMatchObject({
       did: 'admit',

@@ -240,7 +240,7 @@ class Expected {
   #takeSummarized({ sizes, hashes }: Summaries, bytes: Buffer, start: number): number | null {
     let at = start;
     for (; at < bytes.length && this.#next < sizes.length; this.#next += 1) {
-      const left = this.#begun?.left ?? (sizes[this.#next] as number);
+      const left = this.#begun?.left ?? sizes[this.#next] ?? 0;
       const part = bytes.subarray(at, at + left);
       at += part.length;
       if (part.length < left) {
