@@ -16,6 +16,8 @@ const migrationOrderSchema = z.strictObject({
   ...issued,
   kind: z.literal('migration'),
   inputDigest: z.string(),
+  /** A gate of its soak may roll it back. The digest does not cover gates. */
+  hasSoakGate: z.literal(true).exactOptional(),
 });
 
 /** Starts the migrations of a rollout's members. */

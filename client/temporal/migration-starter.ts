@@ -113,7 +113,7 @@ export class MigrationStarter {
         const signed = await this.#calls.signed(async (signer) => ({
           ...(options.isFromRecord !== true &&
             earlier === undefined &&
-            (await signer.migration(digest))),
+            (await signer.migration(digest, (gates?.soak?.length ?? 0) > 0))),
           ...(rollback && (await signer.decision(back))),
         }));
         await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {

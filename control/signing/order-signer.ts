@@ -33,8 +33,14 @@ export class OrderSigner {
     return publicKeyOf(await readSigningKey(this.#keyDir));
   }
 
-  async migration(inputDigest: string): Promise<SignedOrders> {
-    return { 'replica.start': await this.#sign({ kind: 'migration', inputDigest }) };
+  async migration(inputDigest: string, hasSoakGate = false): Promise<SignedOrders> {
+    return {
+      'replica.start': await this.#sign({
+        kind: 'migration',
+        inputDigest,
+        ...(hasSoakGate && { hasSoakGate }),
+      }),
+    };
   }
 
   async cluster(rollout: OrderedCluster & { readonly rolloutId: string }): Promise<SignedOrders> {

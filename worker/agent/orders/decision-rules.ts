@@ -83,6 +83,9 @@ const rules = {
     const isTimed = policies.some(
       ({ deadlineSeconds, atWindowEnd }) => deadlineSeconds !== null || atWindowEnd !== 'hold',
     );
+    const hasSoakGate = grants.some(
+      (one) => one.hasSoakGate ?? (one.rollout?.policy.gates?.soak?.length ?? 0) > 0,
+    );
     return {
       action: 'roll back',
       kind: 'rollback',
@@ -90,7 +93,8 @@ const rules = {
       isGranted:
         isInTransition(migration.phase) ||
         (isTimed && check.given.nowMs < soakStartMs(open) + afterProbeMs) ||
-        (accepted.hasFailedProbe && migration.input.policy.probeFailures !== null) ||
+        ((accepted.hasFailedProbe || hasSoakGate) &&
+          migration.input.policy.probeFailures !== null) ||
         policies.some(({ onFailure }) => onFailure !== 'hold'),
     };
   },

@@ -36,6 +36,8 @@ export interface Grant {
   /** The order and, in a rollout, the membership. Those of the fleet that it is within follow. */
   readonly texts: readonly string[];
   readonly rollout: GrantedRollout | null;
+  /** Set for a single migration. A rollout's policy names its gates. */
+  readonly hasSoakGate?: boolean;
 }
 
 export interface GrantedRollout extends Membership {
@@ -85,7 +87,14 @@ export function migrationGrants(
   const { migrationId, inputDigest } = meant;
   const single = given.orders.flatMap(({ order, key, text }) =>
     order.kind === 'migration' && order.inputDigest === inputDigest
-      ? { key, by: order.by, atMs: order.atMs, texts: [text], rollout: null }
+      ? {
+          key,
+          by: order.by,
+          atMs: order.atMs,
+          texts: [text],
+          rollout: null,
+          ...(order.hasSoakGate && { hasSoakGate: true }),
+        }
       : [],
   );
   const rolloutId = migrationId.slice(0, Math.max(0, migrationId.lastIndexOf('-')));
