@@ -211,6 +211,16 @@ describe('a single migration [OPS-8]', () => {
     expect(await m.send('decideRollback')).toMatchObject({ rollingBack: true });
   });
 
+  test('with a gate in its soak is rolled back without an order, unless no failure may do that', async () => {
+    for (const probeFailures of [3, null]) {
+      const m = await machine();
+      const input = m.input({ approval: 'none', probeFailures });
+      await m.own(input, await m.signer.migration(inputDigest(input), true));
+      await m.runTo('soak');
+      expect(await m.send('decideRollback').then(Boolean, () => false)).toBe(probeFailures === 3);
+    }
+  });
+
   test('whose key is revoked does not cut over, but rolls back', async () => {
     const m = await machine();
     await m.start(m.input({ approval: 'none' }));
