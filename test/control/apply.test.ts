@@ -1,73 +1,18 @@
-/** What an apply and a put do to the inventory, the freezes and the schedules. */
-import { Client, Connection } from '@temporalio/client';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { stringify } from 'yaml';
+/** What an apply and a put do to the inventory and the freezes. */
+import { describe, expect, test } from 'vitest';
 
 import type { HostedReplica } from '../../activities/contract.ts';
-import { placedProblems, readFleetFile } from '../../api/requests/read-fleet-file.ts';
-import { carryOut, planApply, previewOf } from '../../client/apply/apply-file.ts';
 import { FreezeClient } from '../../client/freezes/freeze-client.ts';
 import { putInventory, type AskMachines } from '../../client/put-inventory.ts';
-import { ScheduleClient } from '../../client/temporal/schedule-client.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { exclusively } from '../../control/store/exclusive-work.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { Losses } from '../../core/view/inventory-losses.ts';
-import { problemsText } from '../../schemas/parsing/yaml-file.ts';
-import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { missing } from '../setup/toolchain.ts';
-import { KillableServer } from '../soak/killable-server.ts';
 import { families, locationOf, onBothDatabases, openAgain, withStore } from './open-store.ts';
-
-/** It connects only for a file that has schedules. */
-const unconnected = new Client({ connection: Connection.lazy() });
-
-const unasked: AskMachines = () => Promise.reject(new Error('no machine answers'));
-
-function cluster(name: string, env = 'prod', source = `local:///data/${name}`): object {
-  return { [name]: { labels: { env }, members: { n1: { host: 'm1', source } } } };
-}
-
-const inventoryOf = (...clusters: object[]) => ({
-  version: 1,
-  clusters: Object.assign({}, ...clusters),
-});
-
-interface Terms {
-  readonly client?: Client;
-  readonly prune?: boolean;
-  readonly allowEmpty?: boolean;
-  readonly dryRun?: boolean;
-  readonly ask?: AskMachines;
-  readonly isAlone?: () => Promise<boolean>;
-}
-
-/** @returns a line for each change and note */
-async function apply(
-  store: ControlStore,
-  file: object | string,
-  terms: Terms = {},
-): Promise<string[]> {
-  const { prune = false, dryRun = false, ask = unasked, isAlone = async () => true } = terms;
-  const { client = unconnected, allowEmpty = false } = terms;
-  const text = typeof file === 'string' ? file : stringify(file, { aliasDuplicateObjects: false });
-  const reading = readFleetFile(text);
-  if (!reading.ok) throw new Error(problemsText(reading.problems));
-  const plan = await planApply(
-    { editor: { client, store, identity: 'ci' }, ask, prune, allowEmpty },
-    reading.file,
-  );
-  if (plan.problems.length > 0) throw new Error(problemsText(placedProblems(text, plan.problems)));
-  const { changes, notes } = await (dryRun
-    ? previewOf(plan)
-    : carryOut(plan, { file: 'f', role: 'admin', isAlone }));
-  const lines = changes.map(({ action, kind, name, differences }) =>
-    [action, kind, name, ...differences.map(({ field, to }) => `${field}=${to}`)].join(' ').trim(),
-  );
-  return [...lines, ...notes];
-}
+import { apply, cluster, inventoryOf, unasked } from './apply-file.ts';
 
 async function put(
   store: ControlStore,
@@ -394,114 +339,4 @@ describe('a file that has a member’s old source [OPS-26]', () => {
       });
       expect(await sourceOf(store)).toBe(families.expand('sqlite:///newer').log);
     }));
-});
-
-describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
-  const policy = { target: 'sqlite:///data/{cluster}-new' };
-  const weekly = { fleet: 'prod', when: { cron: ['0 3 1 1 *'] }, policy };
-  const inventory = inventoryOf(cluster('a'));
-
-  let server: KillableServer;
-  let client: Client;
-
-  // Other files list the schedules of the shared server.
-  beforeAll(async () => {
-    server = await KillableServer.start(process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '');
-    client = await connectClient(server);
-  });
-
-  afterAll(async () => {
-    await client.connection.close();
-    await server.close();
-  });
-
-  test('creates, changes and prunes a schedule, and never resumes it', () =>
-    withStore(async (store) => {
-      const schedules = new ScheduleClient({ client });
-      const applied = (given: object, prune = false) =>
-        apply(store, { inventory, schedules: given }, { client, prune, allowEmpty: true });
-      expect(await applied({ weekly })).toEqual(['create cluster a', 'create schedule weekly']);
-      expect(await applied({ weekly })).toEqual([]);
-      expect(await applied({ weekly: { ...weekly, paused: true } })).toEqual([
-        'update schedule weekly paused=true',
-      ]);
-      expect(await applied({ weekly: { ...weekly, note: 'x', timeZone: 'Asia/Tokyo' } })).toEqual([
-        expect.stringMatching(/^update schedule weekly timeZone=\S+$/),
-        expect.stringContaining('stays paused'),
-      ]);
-      expect(await schedules.definition('weekly')).toMatchObject({
-        paused: true,
-        timeZone: 'Asia/Tokyo',
-      });
-      expect(await applied({})).toEqual([
-        expect.stringContaining('stays until an apply with --prune'),
-      ]);
-      expect(await applied({}, true)).toEqual(['delete schedule weekly']);
-      await expect(schedules.definition('weekly')).rejects.toMatchObject({
-        code: 'schedule.not-found',
-      });
-    }));
-
-  test('renames a schedule by creating before it deletes, and never ends a pause that way', () =>
-    withStore(async (store) => {
-      const applied = (schedules: object) =>
-        apply(store, { inventory, schedules }, { client, prune: true });
-      await applied({ first: weekly });
-      await expect(applied({})).rejects.toThrow('--prune would delete first');
-      expect(await applied({ second: weekly })).toEqual([
-        'create schedule second',
-        'delete schedule first',
-      ]);
-      await new ScheduleClient({ client }).pause('second', 'an incident');
-      await expect(applied({ third: { ...weekly, fleet: 'other' } })).rejects.toThrow(
-        'schedules.third: it would run in place of schedule second, which is paused (an incident)',
-      );
-      expect(await applied({ third: { ...weekly, paused: true } })).toHaveLength(2);
-    }));
-
-  test('prunes a schedule whose apply lost Temporal just after the creation', () =>
-    withStore(async (store) => {
-      const lost = { start: () => Promise.reject(new Error('the connection is lost')) };
-      const failing = new Client({
-        connection: client.connection,
-        interceptors: { workflow: [lost] },
-      });
-      const file = { inventory, schedules: { orphan: weekly } };
-      await expect(apply(store, file, { client: failing })).rejects.toThrow('is lost');
-      expect(
-        await apply(store, { schedules: {} }, { client, prune: true, allowEmpty: true }),
-      ).toEqual(['delete schedule orphan']);
-    }));
-
-  test('names a pinned schedule that misses a new cluster, and ignores one whose time has passed', () =>
-    withStore(async (store) => {
-      const schedules = { pinned: weekly, following: { ...weekly, followInventory: true } };
-      await apply(store, { inventory, schedules }, { client });
-      const once = { ...weekly, when: { at: '2020-01-01T00:00:00Z' } };
-      const grown = {
-        inventory: inventoryOf(cluster('a'), cluster('b')),
-        schedules: { ...schedules, once },
-      };
-      expect(await apply(store, grown, { client, dryRun: true })).toEqual([
-        'create cluster b',
-        expect.stringMatching(/^update schedule following/),
-        expect.stringMatching(/^schedule pinned does not follow the inventory/),
-        'schedule once is ignored, because its time has passed',
-      ]);
-    }));
-
-  test.each([
-    ['when', { when: { cron: ['never'] } }],
-    ['timeZone', { timeZone: 'BST' }],
-    ['timeZone', { timeZone: 'europe/berlin' }],
-    ['timeZone', { timeZone: 'asia/kolkata' }],
-    ['selection.labels', { selection: { labels: {} } }],
-    ['selection', { selection: { clusters: ['c'] } }],
-    ['policy', { policy: { target: 'sqlite:///data/{nothing}' } }],
-  ])('names the key %s as the cause of a refusal', (key, wrong) =>
-    withStore(async (store) => {
-      const file = { inventory, schedules: { wrong: { ...weekly, ...wrong } } };
-      await expect(apply(store, file, { client })).rejects.toThrow(`schedules.wrong.${key}`);
-    }),
-  );
 });

@@ -41,10 +41,10 @@ export function Review(reviewed: Reviewed) {
   const { clusters } = stored.inventory;
   const planning = useTask<Plan>();
   const { data: planned, refusal } = planning;
-  const known = freezes.value;
+  const present = freezes.value;
   const plan = useMemo(
-    () => planned && withPresentFreezes(planned, { freezes: known, clusters }),
-    [planned, known],
+    () => planned && withPresentFreezes(planned, { freezes: present, clusters }),
+    [planned, present],
   );
   const again = () => planning.run(() => planOf(draft, clusters));
   useEffect(again, []);
