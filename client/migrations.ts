@@ -80,6 +80,12 @@ export interface Migrations {
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted>;
+  /** Lets the migration pass this gate from now on. */
+  passGate(
+    run: MigrationRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted>;
   /** Ends a pause, retries a step that waits for an operator, or continues an interrupted run. */
   resume(replica: MigrationRun, options?: OperationOptions & ResumeForm): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */

@@ -75,6 +75,13 @@ const throttleRequest = {
   command: { example: '50MiB' },
 } as const;
 
+const passGateRequest = {
+  role: 'approve',
+  description: 'let the run pass a gate from now on',
+  command: { example: 'error-rate --reason "Prometheus is down"' },
+  audited: ({ gate, reason }: BodyOf<'gate'>): string => `${gate}: ${reason}`,
+} as const;
+
 const finalizeRequest = {
   role: 'approve',
   action: 'complete',
@@ -117,6 +124,12 @@ export const migrationRequests = {
     digests: ({ proof }) => [proof.digest],
     send: ({ migrations }, replica, { proof }, options) =>
       migrations.approve(replica, proof, options),
+  },
+  'pass-gate': {
+    ...passGateRequest,
+    body: 'gate',
+    send: ({ migrations }, run, { gate, reason }, options) =>
+      migrations.passGate(run, { gate, reason }, options),
   },
   throttle: {
     ...throttleRequest,
@@ -193,6 +206,12 @@ export const clusterRequests = {
     description: 'approve the cutovers',
     send: ({ clusters }, cluster, _body, options) => clusters.approve(cluster, options),
   },
+  'pass-gate': {
+    ...passGateRequest,
+    body: 'gate',
+    send: ({ clusters }, run, { gate, reason }, options) =>
+      clusters.passGate(run, { gate, reason }, options),
+  },
   throttle: {
     ...throttleRequest,
     body: 'rate',
@@ -264,6 +283,12 @@ export const fleetRequests = {
     body: 'wave',
     description: 'approve the next wave',
     send: ({ fleets }, fleet, { wave }, options) => fleets.approve(fleet, { ...options, wave }),
+  },
+  'pass-gate': {
+    ...passGateRequest,
+    body: 'gate',
+    send: ({ fleets }, run, { gate, reason }, options) =>
+      fleets.passGate(run, { gate, reason }, options),
   },
   throttle: {
     ...throttleRequest,

@@ -168,3 +168,6 @@ export function throttle(name: string, bytes: number | null, options: SteerOptio
 export function skip(name: string, member: string, options: SteerOptions): Promise<void> {
   return steer(requests.skip)(name, { ...options, member });
 }
+export function passGate(name: string, gate: string, options: SteerOptions): Promise<void> {
+  return steer(requests['pass-gate'])(name, { ...options, gate });
+}

@@ -204,3 +204,8 @@ export async function pause(text: string, options: OperateOptions): Promise<void
 export const abandon = steer((client, replica, options) =>
   client.abandon(replica, abandonReason(options)),
 );
+
+export function passGate(text: string, gate: string, options: OperateOptions): Promise<void> {
+  const pass = { gate, reason: options.reason ?? '' };
+  return steer((client, replica) => client.passGate(replica, pass))(text, options);
+}

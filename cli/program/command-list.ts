@@ -52,6 +52,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['resume', 'continue an interrupted or paused run, or retry a failed step', operations],
       ['throttle', 'limit the rate of copies and comparisons', operations],
       ['approve', 'approve the cutover for a proof', operations],
+      ['pass-gate', 'let a migration pass a gate from now on', operations],
       ['accept', 'continue although a disk was lost or restored', operations],
       ['abandon', 'end the workflow and leave the machine unchanged', operations],
     ],

@@ -12,6 +12,9 @@ type CommandName<Requests> = {
   [Name in keyof Requests]: Requests[Name] extends { readonly command: null } ? never : Name;
 }[keyof Requests];
 
+/** The export that carries a command out. */
+type ActionName<Name> = Name extends 'pass-gate' ? 'passGate' : Name;
+
 type Action = (...given: never[]) => Promise<void>;
 
 interface SteeredCommands<Requests> {
@@ -20,7 +23,7 @@ interface SteeredCommands<Requests> {
   /** The choices of `--until`. */
   readonly states: readonly string[];
   /** Loads the action of each command, under the command's name. */
-  readonly load: () => Promise<Record<CommandName<Requests>, Action>>;
+  readonly load: () => Promise<Record<ActionName<CommandName<Requests>> & string, Action>>;
   /** Options that the API does not have. Each replaces the body's option of the same name. */
   readonly options?: Partial<Record<CommandName<Requests>, readonly Option[]>>;
 }
@@ -96,6 +99,7 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
       (text) => text.split(','),
     ),
   ],
+  gate: [new Argument('<gate>'), reasonOption().makeOptionMandatory()],
   wave: [new Option('--wave <name>', 'refuse unless this is the wave that needs approval')],
 };
 
@@ -120,6 +124,7 @@ export function addSteering<Requests extends SteeringRequests<never>>(
     for (const option of own) command.addOption(option);
     if (key === 'rollback') command.addOption(dryRun);
     if (confirms) command.option('--yes', 'do not ask for confirmation');
-    command.action(onDemand(load)((actions): (() => Promise<void>) => actions[name]));
+    const exported = key.replace('-gate', 'Gate') as ActionName<typeof name> & string;
+    command.action(onDemand(load)((actions): (() => Promise<void>) => actions[exported]));
   }
 }

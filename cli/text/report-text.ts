@@ -4,6 +4,7 @@ import pc from 'picocolors';
 
 import { momentText } from '../../core/migration/freezes.ts';
 import { subjectText } from '../../core/situation/commands.ts';
+import { answerText, countsText, momentTexts, passText } from '../../core/view/gate-view.ts';
 import {
   endedHeadline,
   figureNames,
@@ -47,6 +48,11 @@ export function reportText(report: FinalReport): string {
     ...Object.entries(facts).flatMap(([name, value]) =>
       value === null ? [] : `${name.padEnd(8)} ${oneLine(value)}`,
     ),
+    ...(report.gates ?? []).map(
+      (one) =>
+        `gate     ${one.gate} ${momentTexts[one.moment]}: ${countsText(one)}; last ${oneLine(answerText(one))}`,
+    ),
+    ...(report.passedGates ?? []).map((one) => `gate     ${oneLine(passText(one))}`),
     ...(rows.length === 0 ? [] : ['', textTable([head, ...rows])]),
   ].join('\n');
 }

@@ -1,11 +1,12 @@
 /** Compares the schedules of a fleet's file with those in Temporal. It resumes none. */
+import type { Finding } from '../../activities/contract.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import {
   clusterChanges,
   pinnedClusters,
   stillSelected,
 } from '../../control/rollouts/outdated-schedule.ts';
-import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { fail, hasCode, QuorumshiftError } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { settingsText } from '../../core/view/schedule-view.ts';
@@ -16,6 +17,7 @@ import { copySchedule } from '../../worker/control/keep-schedules.ts';
 import { createSchedule, previewSchedule, updateSchedule } from '../schedules/edit-schedule.ts';
 import { emptyMark } from '../schedules/follow-inventory.ts';
 import { basisOf, declare, rolloutsFor, trustedBasis, type Editor } from '../schedules/pinning.ts';
+import { gateFindings } from '../temporal/check-gates.ts';
 import { ScheduleClient } from '../temporal/schedule-client.ts';
 import { zoneProblem } from '../temporal/schedule-spec.ts';
 import {
@@ -116,6 +118,7 @@ async function planSchedule(
     : { ...(paused && { paused }), ...(note !== undefined && { note }) };
   const given = { schedule, ...rest, followInventory, ...state };
   const { revision, differences, plan } = await previewSchedule(editor, given, inventory);
+  notes.push(...(await gateNotes(editor, given, inventory)));
   const isChanged = revision === null || differences.length > 0;
   if (present !== null && !isChanged && !followInventory) {
     const pinned = await pinnedClusters(editor.store, present.snapshot);
@@ -152,6 +155,33 @@ async function planSchedule(
       run,
     },
   ];
+}
+
+/**
+ * Asks the queries of the schedule's gates about its first cluster. The daily check asks about all.
+ * @throws `rollout.invalid` if the control plane does not define a gate
+ */
+async function gateNotes(
+  { client }: Editor,
+  {
+    schedule,
+    fleet,
+    policy,
+    selection,
+  }: Pick<FileSchedule, 'fleet' | 'policy' | 'selection'> & { readonly schedule: string },
+  inventory: DeclaredInventory,
+): Promise<string[]> {
+  const [first] = policy.gates ? stillSelected(inventory, selection) : [];
+  if (first === undefined) return [];
+  const members = first.members.map(({ member, host }) => ({ member, host }));
+  const subject = { fleet, cluster: first.cluster, members };
+  const failed = (await gateFindings(client, { names: policy.gates, subject })).filter(
+    ({ ok }) => !ok,
+  );
+  const textOf = ({ check, measured, remedy }: Finding) => `${check}: ${measured} (${remedy})`;
+  const missing = failed.find(({ id }) => id === 'undefined-gate');
+  if (missing) throw fail('rollout.invalid', { subject: 'the policy', reason: textOf(missing) });
+  return failed.map((one) => `schedule ${schedule} would wait for its ${textOf(one)}`);
 }
 
 async function markApplied(editor: Editor, schedule: string): Promise<void> {

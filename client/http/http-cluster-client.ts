@@ -95,6 +95,18 @@ export class HttpClusterClient {
     });
   }
 
+  passGate(
+    run: ClusterRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/pass-gate', {
+      ...clusterSubject(run),
+      body: pass,
+      options,
+    });
+  }
+
   allow(
     run: ClusterRun,
     allow: readonly Override[],

@@ -80,6 +80,18 @@ export class HttpFleetClient {
     return this.#api.steer('/v1/fleets/{fleet}/pause', { ...fleetSubject(run), body, options });
   }
 
+  passGate(
+    run: FleetRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/pass-gate', {
+      ...fleetSubject(run),
+      body: pass,
+      options,
+    });
+  }
+
   allow(run: FleetRun, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
     return this.#api.steer('/v1/fleets/{fleet}/allow', {
       ...fleetSubject(run),

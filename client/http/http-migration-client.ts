@@ -108,6 +108,18 @@ export class HttpMigrationClient implements Migrations {
     });
   }
 
+  passGate(
+    run: MigrationRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/pass-gate', {
+      ...migrationSubject(run),
+      body: pass,
+      options,
+    });
+  }
+
   allow(
     run: MigrationRun,
     allow: readonly Override[],

@@ -370,6 +370,15 @@ export class ClusterClient {
     );
   }
 
+  /** Lets the run pass one of its gates from now on. @throws `rollout.illegal-action` */
+  passGate(
+    run: ClusterRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(run, 'passGate', { options, extra: pass });
+  }
+
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
     cluster: ClusterRun,

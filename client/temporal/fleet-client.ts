@@ -187,6 +187,15 @@ export class FleetClient {
     );
   }
 
+  /** Lets the run pass one of its gates from now on. @throws `rollout.illegal-action` */
+  passGate(
+    run: FleetRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(run, 'passGate', options, pass);
+  }
+
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
     fleet: FleetRun,

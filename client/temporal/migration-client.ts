@@ -186,6 +186,15 @@ export class MigrationClient implements Migrations {
     );
   }
 
+  /** Lets the run pass one of its gates from now on. @throws `rollout.illegal-action` */
+  passGate(
+    run: MigrationRun,
+    pass: { readonly gate: string; readonly reason: string },
+    options?: OperationOptions,
+  ): Promise<Accepted> {
+    return this.#update(run, 'passGate', options, pass);
+  }
+
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
     replica: MigrationRun,

@@ -3,6 +3,7 @@
  * members. The audit log adds the people and the proofs, which a resumed workflow may not know. A
  * fleet has forgotten its ended clusters, so its members come from their reports.
  */
+import { joinedGates, type WithGates } from '../../core/gates/gates.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import type { FinalReport, ReportedMember, ReportTotals } from '../../schemas/http/report.ts';
@@ -21,14 +22,15 @@ export interface EndedMember extends Pick<
   readonly isLive: boolean;
 }
 
-export interface RunEnding extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs'> {
+export interface RunEnding
+  extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs'>, WithGates {
   /** Absent for a fleet. */
   readonly members?: readonly EndedMember[];
   /** Set if it is a schedule's run that has not begun its rollout. */
   readonly unbegun?: Unbegun;
 }
 
-type Parts = Pick<FinalReport, 'members' | 'approvedBy'>;
+type Parts = Pick<FinalReport, 'members' | 'approvedBy'> & WithGates;
 
 export async function writeReport(
   store: ControlStore,
@@ -56,6 +58,7 @@ export async function writeReport(
     // A fleet passes its own approvals on to its clusters.
     approvedBy: [...new Set([...approvers, ...parts.approvedBy])].filter((by) => by !== subject),
     totals: totalsOf(parts.members),
+    ...joinedGates([ending, parts]),
     members: parts.members,
   };
   await store.reports.put(report, unbegun);
@@ -105,6 +108,7 @@ async function partsOfFleet(store: ControlStore, fleet: string, rolloutId: strin
   return {
     members: parts.flatMap(({ members }) => members),
     approvedBy: parts.flatMap(({ approvedBy }) => approvedBy),
+    ...joinedGates(parts),
   };
 }
 

@@ -70,3 +70,25 @@ export function namedGates(names: GateNames = {}): { gate: string; moment: GateM
   );
   return all.filter(({ gate }, at) => all.findIndex((one) => one.gate === gate) === at);
 }
+
+/** The gates of several clusters as one run's: the newest answer of each, and the sums. */
+export function joinedGates(runs: readonly WithGates[]): WithGates {
+  const joined = new Map<string, GateRecord>();
+  for (const one of runs.flatMap(({ gates = [] }) => gates).toSorted((a, b) => a.atMs - b.atMs)) {
+    const key = `${one.moment} ${one.gate}`;
+    const sum = (field: 'passes' | 'fails' | 'unknowns') =>
+      one[field] + (joined.get(key)?.[field] ?? 0);
+    joined.set(key, {
+      ...one,
+      passes: sum('passes'),
+      fails: sum('fails'),
+      unknowns: sum('unknowns'),
+    });
+  }
+  const all = runs.flatMap(({ passedGates = [] }) => passedGates);
+  const passes = new Map(all.map((one) => [JSON.stringify(one), one]));
+  return {
+    ...(joined.size > 0 && { gates: [...joined.values()] }),
+    ...(passes.size > 0 && { passedGates: [...passes.values()] }),
+  };
+}

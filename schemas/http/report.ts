@@ -1,6 +1,8 @@
 /** The report that the control store keeps of a run that has ended (OPS-27). */
 import { z } from 'zod';
 
+import { gateFields } from '../gates.ts';
+
 const time = z.number().describe('milliseconds since 1970');
 const text = z.string().nullable();
 const amount = z.number().nullable();
@@ -55,6 +57,7 @@ export const reportSummarySchema = z.object({
   startReason: z.string().describe('given with its start or its trigger').exactOptional(),
   approvedBy: z.array(z.string()).describe('empty if its start counted as the approval'),
   totals: reportTotalsSchema,
+  ...gateFields,
 });
 
 export const finalReportSchema = z

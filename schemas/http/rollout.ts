@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 import { phaseNames } from '../../core/phases.ts';
 import { clusterRolloutSchema } from '../cluster-rollout.ts';
+import { gateFields } from '../gates.ts';
 import { migrationModeSchema } from '../migration.ts';
 import { nameSchema } from '../names.ts';
 import { requestPolicySchema } from '../policy-file.ts';
@@ -259,6 +260,7 @@ const clusterStatusSchema = z
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
     effect: effectSchema.exactOptional(),
+    ...gateFields,
     departed: departedSchema,
     attention: attentionSchema.exactOptional(),
     finalizeRefusal: z
@@ -395,6 +397,7 @@ export const fleetStatusSchema = z
     heldBy: holdSchema.exactOptional(),
     accounts: accountsSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
+    passedGates: gateFields.passedGates,
     /** Present if an operator has removed the limit, so that the policy's does not apply. */
     isLimitRemoved: z.boolean().exactOptional(),
     actions: z.array(z.string()),

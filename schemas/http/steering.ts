@@ -41,6 +41,7 @@ export const steeringBodies = {
   cluster: skipClusterSchema,
   some: finalizeSomeSchema,
   wave: approveWaveSchema,
+  gate: mustReasonSchema.extend({ gate: nameSchema }),
 };
 
 export type BodyName = keyof typeof steeringBodies;

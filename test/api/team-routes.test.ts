@@ -67,6 +67,7 @@ describe.skipIf(missing('temporal'))('every combination of route, role and limit
       [/v1\/clusters$/, { cluster, policy }],
       [/v1\/fleets$/, { fleet: 'f', policy }],
       [/member}\/approve$/, { proof: { digest: 'a'.repeat(64), generation: 1 } }],
+      [/pass-gate$/, { gate: 'a', reason: 'a test' }],
       [/allow$/, { allow: ['low-space'] }],
       [/throttle$/, { bytesPerSecond: 1_000_000 }],
       [/accept$/, { loss: 'source-lost' }],

@@ -30,6 +30,12 @@ test('the guide to schedules shows the example policy', () => {
   );
 });
 
+test('the guide to schedules shows the example gates', () => {
+  expect(readFileSync('docs/operate/schedule-fleet.md', 'utf8')).toContain(
+    readFileSync('examples/rollout/gates.yaml', 'utf8'),
+  );
+});
+
 test('shell blocks are run, except those that the gate runs or that need braft', () => {
   const page = [
     block('sh', 'npm test    # runs the tests'),

@@ -15,6 +15,7 @@ import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { ownTimeZone } from '../clock.ts';
 import { Facts } from '../parts/facts.tsx';
+import { Gates } from '../parts/gates.tsx';
 import { Badge, Mark } from '../parts/mark.tsx';
 import { Loading, Panel } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
@@ -60,6 +61,7 @@ export function Report(named: Named): VNode {
       {refusal !== null && <Refused refusal={refusal} />}
       {data === null && refusal === null && <Loading />}
       {data !== null && <Summary {...data} />}
+      {data !== null && <Gates {...data} />}
       {data !== null && data.members.length > 0 && <Members {...data} />}
     </>
   );

@@ -432,7 +432,12 @@ export class FleetEnvironment extends ProductEnvironment {
     const notify = { exec: ['sh', '-c', `cat >> ${this.path('notices')}`] };
     await writeFile(
       this.path('control.json'),
-      JSON.stringify({ controlDir: this.controlDir, notify, api: { listen: '127.0.0.1:0' } }),
+      JSON.stringify({
+        controlDir: this.controlDir,
+        notify,
+        gates: { shut: { exec: ['false'] } },
+        api: { listen: '127.0.0.1:0' },
+      }),
     );
   }
 

@@ -124,6 +124,28 @@ gates: { beforeCluster: [no-alerts, snapshot], soak: [error-rate], beforeFinaliz
   );
 }
 
+/** Prometheus does not run yet. */
+async function expectFoundBeforeRun(at: ServerEnvironment): Promise<void> {
+  const run = async (...args: string[]): Promise<string> => {
+    const { stdout, stderr } = await runCli(args, { env: at.env });
+    return `${String(stdout)}${stderr}`.replaceAll(/\s+/g, ' ');
+  };
+  const apply = async (gate: string, ...options: string[]): Promise<string> => {
+    const policy = { compact: true, gates: { beforeCluster: [gate, 'snapshot'] } };
+    const schedule = { fleet: 'prod', when: { at: '2099-01-01T00:00:00Z' }, policy };
+    await writeFile(at.path('fleet.yaml'), JSON.stringify({ schedules: { once: schedule } }));
+    return run('apply', at.path('fleet.yaml'), ...options);
+  };
+  await at.succeed(['inventory', 'put', at.path('rollout/inventory.yaml')]);
+  expect(await apply('typo', '--dry-run')).toContain(
+    'gate typo: the control plane’s configuration',
+  );
+  expect(await apply('no-alerts')).toContain('would wait for its gate no-alerts: unknown');
+  expect(await run('doctor', '--stored')).toContain('gate no-alerts: unknown');
+  await at.succeed(['schedule', 'delete', 'once']);
+  await expect(stat(at.path('vault.snap'))).rejects.toThrow('ENOENT');
+}
+
 function answerOf(status: object, gate: string): GateRecord | undefined {
   return (status as WithGates).gates?.findLast((one) => one.gate === gate);
 }
@@ -142,6 +164,7 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('vault') || mis
     };
     const plan = await runCli(['cluster', 'plan', 'vault', ...at.files], { env: at.env });
     expect(String(plan.stdout)).toContain('gate no-alerts: unknown: Prometheus cannot be asked');
+    await expectFoundBeforeRun(at);
     await monitoring.start();
     await eventually('the alert fires', async () => (await ask('no-alerts', 'vault')) === 3);
     expect(await ask('odd', 'vault', '--fleet', `"'}) or (\\\n[`)).toBe(0);
@@ -179,7 +202,9 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('vault') || mis
     await at.until('it is rolled back', ({ outcome }) => outcome === 'rolled-back');
     expect(await at.endNotice()).toMatch(/rolled-back \(the gate/);
     expect(await at.servers.openStores()).toEqual(members.map(() => 'raft.db'));
-    expect(await at.succeed(['report', 'vault'])).toContain('failed 5 times in the soak');
+    expect(await at.succeed(['report', 'vault'])).toMatch(
+      /error-rate in the soak: \d+ passed, 5 failed/,
+    );
     await at.untilMoreWrites();
     // The address of Prometheus must not be in any history either.
     await at.expectNothingLost(monitoring.url);

@@ -34,7 +34,21 @@ interface Case {
   readonly holds: Condition;
 }
 
-export const clusters = ['r', 'c1', 'c2', 'c3', 'f1', 'f2', 'f3', 'v', 's1', 's2'];
+export const clusters = [
+  'r',
+  'c1',
+  'c2',
+  'c3',
+  'f1',
+  'f2',
+  'f3',
+  'v',
+  's1',
+  's2',
+  'g1',
+  'g2',
+  'g3',
+];
 
 const replica = { cluster: 'r', member: 'n2' };
 const policy = '--policy {root}/policy.yaml';
@@ -228,6 +242,35 @@ const wholeFleet: Case[] = [
   { line: 'fleet abandon h', holds: ofFleet('h', ended('abandoned')) },
 ];
 
+const gated = { gates: { beforeMember: ['shut'] }, approval: 'none', finalize: 'per-cluster' };
+const ofGated =
+  (holds: (status: MigrationStatus) => boolean): Condition =>
+  ({ migrations }) =>
+    statusOf(migrations, { cluster: 'g3', member: 'n2' }).then(holds, unlessAbsent);
+
+const gates: Case[] = [
+  {
+    prepare: declaring(['g1'], gated),
+    line: `cluster start g1 ${policy}`,
+    holds: ofCluster('g1', waits('gate')),
+  },
+  { line: 'cluster pass-gate g1 shut --reason drill', holds: ofCluster('g1', ended('finalized')) },
+  {
+    prepare: declaring(['g2'], gated),
+    line: `fleet start gated ${policy}`,
+    holds: ofCluster('g2', waits('gate')),
+  },
+  {
+    line: 'fleet pass-gate gated shut --reason drill',
+    holds: ofFleet('gated', ended('finalized')),
+  },
+  {
+    line: `${start('g3-n2', 'disk1/g3').replace('r/n2', 'g3/n2')} --finalize auto --gate-before shut`,
+    holds: ofGated(waits('gate')),
+  },
+  { line: 'pass-gate g3/n2 shut --reason drill', holds: ofGated(ended('finalized')) },
+];
+
 const afterRevert = 'cluster resume v --lift none --allow reverted-machine';
 
 const revertedMachine: Case[] = [
@@ -323,5 +366,6 @@ export const journeys: Readonly<Record<string, readonly Case[]>> = {
   'a migration': migration,
   'a cluster': cluster,
   'a fleet': wholeFleet,
+  'a gate': gates,
   'a freeze': freeze,
 };
