@@ -376,6 +376,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
+  'web/demo-gate.test.ts': 'simulation/scripted/gates has its decisions',
   'web/forms.test.ts': 'web/starting fills the forms too, and core/written-amounts has the parsers',
   'web/incident.test.ts': 'Suspends Temporal and kills workers. simulation/ compares the screens',
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
