@@ -126,8 +126,10 @@ gates: { beforeCluster: [no-alerts, snapshot], soak: [error-rate], beforeFinaliz
 
 /** Prometheus does not run yet. */
 async function expectFoundBeforeRun(at: ServerEnvironment): Promise<void> {
+  const api = await at.startApi();
   const run = async (...args: string[]): Promise<string> => {
-    const { stdout, stderr } = await runCli(args, { env: at.env });
+    const env = { ...at.env, ...(args[0] !== 'doctor' && api) };
+    const { stdout, stderr } = await runCli(args, { env });
     return `${String(stdout)}${stderr}`.replaceAll(/\s+/g, ' ');
   };
   const apply = async (gate: string, ...options: string[]): Promise<string> => {
@@ -136,13 +138,14 @@ async function expectFoundBeforeRun(at: ServerEnvironment): Promise<void> {
     await writeFile(at.path('fleet.yaml'), JSON.stringify({ schedules: { once: schedule } }));
     return run('apply', at.path('fleet.yaml'), ...options);
   };
-  await at.succeed(['inventory', 'put', at.path('rollout/inventory.yaml')]);
+  await run('inventory', 'put', at.path('rollout/inventory.yaml'));
   expect(await apply('typo', '--dry-run')).toContain(
     'gate typo: the control plane’s configuration',
   );
   expect(await apply('no-alerts')).toContain('would wait for its gate no-alerts: unknown');
   expect(await run('doctor', '--stored')).toContain('gate no-alerts: unknown');
-  await at.succeed(['schedule', 'delete', 'once']);
+  await run('schedule', 'delete', 'once');
+  await at.kill('api');
   await expect(stat(at.path('vault.snap'))).rejects.toThrow('ENOENT');
 }
 

@@ -12,6 +12,7 @@ import { isInTransition } from '../../../core/phases.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { freePorts } from '../../setup/free-ports.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { configure } from '../signing/signing-fleet.ts';
@@ -158,6 +159,18 @@ export class ServerEnvironment extends ProductEnvironment {
   async restartControl(): Promise<void> {
     await this.kill('control');
     await this.launch('control', ['control', '--config', this.path('control.json')]);
+  }
+
+  /** @returns the variables with which a command uses the API as an admin */
+  async startApi(): Promise<Record<string, string>> {
+    const listen = `127.0.0.1:${await freePorts(1)}`;
+    await configure(this.path('control.json'), { api: { listen } });
+    await this.launch('api', ['api', '--config', this.path('control.json')]);
+    const { stdout } = await runCli(['token', 'create', 'ci', '--role', 'admin', '-o', 'json'], {
+      env: this.env,
+    });
+    const { secret } = JSON.parse(String(stdout)) as { readonly secret: string };
+    return { QUORUMSHIFT_API: `http://${listen}`, QUORUMSHIFT_API_TOKEN: secret };
   }
 
   async untilMoreWrites(): Promise<void> {

@@ -252,6 +252,19 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     ]);
   });
 
+  test('rolls back while the next member waits for a gate', async () => {
+    const gates = { beforeMember: ['a'], soak: ['a'] };
+    const { fleet, says } = await open({ gates, approval: 'per-wave', soakSeconds: 15 });
+    fleet.rollOut('fleet');
+    await fleet.after('c1/n2 stop');
+    says['a'] = 'fail';
+    expect([await fleet.ends(cluster), fleet.did('stop')]).toEqual([
+      'rolled-back',
+      ['c1/n1', 'c1/n2'],
+    ]);
+    expect(fleet.control.reports.get(cluster)?.reason).toContain('failed 3 times in the soak');
+  });
+
   test('holds back a finalize of the policy that was waiting for its own gate', async () => {
     const { fleet, says } = await open({ gates: { soak: ['a'], beforeFinalize: ['b'] } });
     says['b'] = 'fail';
