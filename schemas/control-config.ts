@@ -161,6 +161,10 @@ export const controlConfigSchema = z.strictObject({
     .nullable()
     .default(null)
     .describe('Who is notified when a rollout or migration waits, fails or ends. null: nobody.'),
+  pageUrl: z
+    .url({ protocol: /^https?$/ })
+    .exactOptional()
+    .describe('The web page’s address, for links in notifications. By default api.proxy.origin.'),
   gates: z
     .record(nameSchema, gateSchema)
     .exactOptional()

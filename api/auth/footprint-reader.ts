@@ -27,7 +27,7 @@ import { controlPlaneFamilies as families } from '../../storage/families/registr
 import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import { reader, storeReader, type ApiContext } from '../context.ts';
-import { instanceUris } from '../requests/migration-input.ts';
+import { instanceUris, targetOf } from '../requests/migration-input.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 import { declaredMember, sourceOf, type Placement } from '../requests/replica-placement.ts';
 import {
@@ -130,7 +130,6 @@ export class FootprintReader {
         doubt: `the stored inventory has ${name} on machine ${host}: omit "host" and "agentId"`,
       };
     }
-    const target = instanceUris(body.target, '/target');
     const { answer, problem } = await this.#survey(cluster, host);
     if (answer === null) return silentMachine(host, problem);
     const source = await sourceOf(this.#context, body, { declared, records: answer.replicas });
@@ -138,7 +137,7 @@ export class FootprintReader {
       return { doubt: `the source of ${name} is ${instanceText(source)}: omit "source"` };
     }
     return {
-      touched: [{ replica, host, source, target, mode }],
+      touched: [{ replica, host, source, target: targetOf(body, source), mode }],
       rolloutId: rolloutIdOf(body.migrationId),
       placement: { host, agentId, source },
     };

@@ -23,7 +23,7 @@ export function migrationInput(
     contractVersion,
     migrationId: migrationIdOf(given, as.operationId),
     source: instanceUris(given.source, '/source'),
-    target: instanceUris(given.target, '/target'),
+    target: targetOf(given, given.source),
     standalone: standalone === null ? null : { by: as.by, note: standalone.note },
     requestedBy: as.by,
   };
@@ -37,8 +37,19 @@ export function migrationIdOf({ migrationId }: StartMigration, operationId: stri
   return migrationId ?? `m-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
 }
 
+/** A compaction stays at its source, unless it names a target. @throws {@link UnfitFields} */
+export function targetOf(
+  { target, policy }: Pick<StartMigration, 'target' | 'policy'>,
+  source: string | InstanceUris,
+): InstanceUris {
+  if (target !== undefined || policy.compact === true)
+    return instanceUris(target ?? source, '/target');
+  const detail = 'is missing: only a compaction needs none';
+  throw new UnfitFields([{ in: 'body', pointer: '/target', detail }]);
+}
+
 /** @throws {@link UnfitFields} */
-export function instanceUris(given: StartMigration['target'], pointer: string): InstanceUris {
+export function instanceUris(given: string | InstanceUris, pointer: string): InstanceUris {
   try {
     return requestedUris(families, given);
   } catch (error) {

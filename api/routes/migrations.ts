@@ -205,6 +205,7 @@ function addStarts(app: ApiApp, context: ApiContext): void {
       reason: given.reason ?? given.standalone?.note,
       does: withInput(given, as, (input) => ({
         digests: [inputDigest(input)],
+        starts: input.migrationId,
         run: () => clients(as.by).migrations.start(requestOf(given, input)),
       })),
     };

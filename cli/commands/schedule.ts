@@ -1,6 +1,7 @@
 /** `quorumshift schedule`: fleet rollouts that start automatically. */
 
 import type { ScheduleChange, ScheduleGiven, Schedules } from '../../client/control-plane.ts';
+import type { PlanProgress } from '../../client/fleet-estimate.ts';
 import {
   scheduleRequests as requests,
   type ScheduleRequest,
@@ -26,6 +27,7 @@ import { selectionOf, type SelectionOptions } from '../options/cluster-selection
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
 import { nextRunText, scheduleNotes, scheduleText } from '../text/fleet-text.ts';
 import { print, toJson, type OutputFormat } from '../text/output.ts';
+import { withPlanProgress } from '../text/plan-progress.ts';
 import { warn } from '../text/terminal-text.ts';
 
 export interface ScheduleOptions extends ConnectionOptions, ControlStoreOptions {
@@ -232,20 +234,27 @@ type PlanOptions = ScheduleOptions & { readonly measure: number };
 
 export async function plan(schedule: string, options: PlanOptions): Promise<void> {
   const { measure } = options;
-  const found = await (byApi(options)?.schedules.plan(schedule, { measure }) ??
-    planHere(schedule, options));
+  const found = await withPlanProgress(
+    (onProgress) =>
+      byApi(options)?.schedules.plan(schedule, { measure }) ??
+      planHere(schedule, options, onProgress),
+  );
   print(options.output, { t: 'plan', ...found }, () => nextRunText(found));
   if (found.clusters.some(({ refusals }) => refusals.length > 0))
     process.exitCode = exitCodes.refused;
 }
 
-async function planHere(schedule: string, options: PlanOptions): Promise<NextRun> {
+async function planHere(
+  schedule: string,
+  options: PlanOptions,
+  onProgress: PlanProgress,
+): Promise<NextRun> {
   const { withTemporal } = await import('../options/temporal-options.ts');
   const { withControlStore } = await import('../options/control-store-options.ts');
   const { planNextRun } = await import('../../client/schedules/plan-schedule.ts');
   return withTemporal(options, (given) =>
     withControlStore(options, { create: false }, (store) =>
-      planNextRun({ ...given, store, identity: identity() }, schedule, options.measure),
+      planNextRun({ ...given, store, identity: identity() }, schedule, options.measure, onProgress),
     ),
   );
 }

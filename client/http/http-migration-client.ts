@@ -24,9 +24,12 @@ import { HttpRuns } from './http-runs.ts';
 
 type StartMigration = components['schemas']['StartMigrationInput'];
 
-/** The API takes an omitted `host` or `source` from the inventory and the machine's record. */
-export type HttpMigrationRequest = Omit<MigrationRequest, 'host' | 'source'> &
-  Partial<Pick<MigrationRequest, 'host' | 'source'>>;
+/**
+ * The API takes an omitted `host` or `source` from the inventory and the machine's record.
+ * A compaction needs no `target`.
+ */
+export type HttpMigrationRequest = Omit<MigrationRequest, 'host' | 'source' | 'target'> &
+  Partial<Pick<MigrationRequest, 'host' | 'source' | 'target'>>;
 
 export class HttpMigrationClient implements Migrations {
   readonly #api: ApiConnection;

@@ -24,6 +24,7 @@ export class NoticeSender {
   readonly #notify: NotifyConfig;
   readonly #controlDir: string;
   readonly #log: Log;
+  readonly #pageUrl: string | undefined;
   #timer: NodeJS.Timeout | null = null;
   #round: Promise<void> = Promise.resolve();
   #stopped = false;
@@ -34,11 +35,13 @@ export class NoticeSender {
     /** Gets the output of a command that has failed. */
     readonly controlDir: string;
     readonly log: Log;
+    readonly pageUrl?: string | undefined;
   }) {
     this.#store = options.store;
     this.#notify = options.notify;
     this.#controlDir = options.controlDir;
     this.#log = options.log;
+    this.#pageUrl = options.pageUrl;
   }
 
   start(): void {
@@ -69,7 +72,7 @@ export class NoticeSender {
 
   async #sendOne(notice: StoredNotice): Promise<void> {
     try {
-      await send(this.#notify, notice, this.#controlDir);
+      await send(this.#notify, withLink(notice, this.#pageUrl), this.#controlDir);
     } catch (error) {
       const reason = messageOf(error);
       const againMs = await this.#store.notices.failed(notice.id, reason);
@@ -80,6 +83,16 @@ export class NoticeSender {
     }
     await this.#store.notices.sent(notice.id);
   }
+}
+
+/** A run that has ended links to its report, and any other to its screen. */
+function withLink(notice: StoredNotice, pageUrl?: string): StoredNotice & { link?: string } {
+  const { subject, run, totals } = notice;
+  const [kind = '', ...names] = subject.split('/');
+  if (pageUrl === undefined || run === undefined) return notice;
+  const screen = kind === 'schedule' ? 'schedules' : `${kind}s/${names.join('/')}`;
+  const path = totals ? `reports/${kind}/${encodeURIComponent(names.join('/'))}/${run}` : screen;
+  return { ...notice, link: new URL(`#/${path}`, pageUrl).href };
 }
 
 async function send(notify: NotifyConfig, notice: StoredNotice, directory: string): Promise<void> {

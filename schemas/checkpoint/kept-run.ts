@@ -53,6 +53,8 @@ const keptMemberSchema = z.object({
   /** Its position among the cutovers. */
   movedAs: z.number().nullable(),
   effect: effectSchema.exactOptional(),
+  /** What its stop has cost the cluster. */
+  noWrites: z.enum(['quorum', 'election']).exactOptional(),
   /** A finalize that was requested, or that has passed the check of all members. */
   final: z
     .object({ by: z.string(), isSent: z.boolean(), isOfWave: z.literal(true).exactOptional() })

@@ -48,7 +48,7 @@ export const startMigrationSchema = z
     source: instanceSchema
       .exactOptional()
       .describe('by default from the machine’s record, or else the stored inventory'),
-    target: instanceSchema,
+    target: instanceSchema.exactOptional().describe('required, unless the policy has "compact"'),
     policy: requestMigrationPolicySchema,
     safeguards: chosenSafeguardsSchema.exactOptional(),
     gates: migrationGatesSchema.exactOptional(),

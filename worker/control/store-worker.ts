@@ -17,6 +17,7 @@ import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
+import { FrozenRuns } from './frozen-runs.ts';
 import { notifyOfStranded, showStore } from './handover/earlier-store.ts';
 import { keepSchedules } from './keep-schedules.ts';
 
@@ -56,20 +57,22 @@ export async function createStoreWorker(options: {
     await client.connection.close();
     await store.close();
   };
+  const frozen = new FrozenRuns();
   try {
     const worker = await createWorker({
       connection,
       namespace,
       taskQueue: options.taskQueue ?? storeTaskQueue,
       activities: {
-        ...createStoreActivities({ store, client, notifies: notify !== null }),
+        ...frozen.noting(createStoreActivities({ store, client, notifies: notify !== null })),
         ...createGateActivities(store, new GateKeeper(config)),
       },
       activityTaskPollerBehavior: pollers,
       maxConcurrentActivityTaskExecutions: concurrentActivities,
       shutdownGraceTime: shutdownGraceMs,
     });
-    const sender = notify === null ? null : new NoticeSender({ store, notify, controlDir, log });
+    const pageUrl = config.pageUrl ?? config.api.proxy?.origin;
+    const sender = notify && new NoticeSender({ store, notify, controlDir, log, pageUrl });
     log(`the control plane's store is in ${store.place}`);
     return {
       run: async () => {
@@ -86,11 +89,12 @@ export async function createStoreWorker(options: {
         });
         const showing = options.taskQueue === undefined && showStore(client, signal);
         const notifying = notify !== null && notifyOfStranded(client, store, signal);
+        const waking = frozen.keepWaking(client, store, signal);
         try {
           await runWorker(worker);
         } finally {
           stopped.abort();
-          await Promise.all([sender?.stop(), keeping, showing, notifying]);
+          await Promise.all([sender?.stop(), keeping, showing, notifying, waking]);
           await close();
         }
       },

@@ -58,10 +58,11 @@ export async function planCluster(
   scope: PreflightScope = {},
 ): Promise<SurveyedPlan> {
   const isSigned = typeof scope.orderKey === 'string';
-  const group = await checkGroup(rollout, { isSigned });
-  const plans = await Promise.all(
-    rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
-  );
+  // Together, because each of them waits ten seconds for a silent machine.
+  const [group, ...plans] = await Promise.all([
+    checkGroup(rollout, { isSigned }),
+    ...rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
+  ]);
   const members = await withGates(rollout, plans);
   const left = members.filter((plan) => !isLeftAlone(plan));
   const pending = left.map(({ member }) => member);

@@ -3,7 +3,12 @@ import type { BindingView } from '../../activities/messages/migration.ts';
 import { totalEffect } from '../../core/migration/compaction.ts';
 import { without } from '../../core/without.ts';
 import type { KeptMember } from '../../schemas/checkpoint/kept-run.ts';
-import { isAutomaticFinalize, noteOrdered, restoreFinalize } from './member/ordered.ts';
+import {
+  isAutomaticFinalize,
+  noteNoWrites,
+  noteOrdered,
+  restoreFinalize,
+} from './member/ordered.ts';
 import {
   acceptRollback,
   findSoaking,
@@ -40,6 +45,7 @@ export function storedMember(state: ClusterState, member: Member): KeptMember {
     migrationId,
     movedAs,
     ...totalEffect([{ effect: migrationEffect(member) }]),
+    ...(ordered.noWrites && { noWrites: ordered.noWrites }),
     ...final,
     ...(isLeft && { failure: { reason: reason ?? '', isHandled: failure.isHandled } }),
   };
@@ -63,7 +69,8 @@ export function restoreMembers(state: ClusterState): void {
   const inOrder = moved.toSorted((a, b) => earlier(a) - earlier(b));
   for (const [n, member] of inOrder.entries()) moveAs(member, n + 1);
   for (const member of state.members) {
-    const { effect, final } = keptOf(state, member) ?? {};
+    const { effect, final, noWrites = null } = keptOf(state, member) ?? {};
+    noteNoWrites(member, noWrites);
     restoreEffect(member, effect);
     const isDue = member.stage === 'soaking' && member.back === null && !rollsBackAll(state);
     if (final !== undefined && isDue) restoreFinalize(member, final);

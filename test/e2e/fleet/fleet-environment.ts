@@ -436,6 +436,7 @@ export class FleetEnvironment extends ProductEnvironment {
         controlDir: this.controlDir,
         notify,
         gates: { shut: { exec: ['false'] } },
+        pageUrl: 'https://page.example',
         api: { listen: '127.0.0.1:0' },
       }),
     );

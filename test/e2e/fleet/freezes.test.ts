@@ -81,6 +81,19 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     expect(await fleet.primaries('kv')).toEqual(fleet.targets('kv'));
   });
 
+  test('wakes a waiting run when it is lifted', async () => {
+    const { fleet, freeze } = await open({ clusters: ['kv'] });
+    const { lift } = await freeze('--all');
+    await fleet.startCluster('kv');
+    await fleet.untilCluster('kv', 'frozen', isFrozen);
+    await lift();
+    await eventually('the signal', async () => {
+      const { events } = await fleet.workflow('cluster/kv').fetchHistory();
+      const names = events?.map((one) => one.workflowExecutionSignaledEventAttributes?.signalName);
+      return names?.includes('freezeLifted');
+    });
+  });
+
   test('holds back no rescue, resume or rollback [AVAIL-6]', async () => {
     const clusters = ['kv', 'back'];
     const { fleet, freeze } = await open({
