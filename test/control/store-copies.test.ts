@@ -55,6 +55,9 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   expect(ofApply).toMatchObject(version >= 9 ? [['kv'], [{ name: 'sale' }]] : [[], []]);
   const report = await store.reports.get({ subject: 'fleet/f', id: null });
   expect(report?.members[0]?.freedBytes).toBe(version >= 9 ? 46 : undefined);
+  const reason = await store.origins.reason({ subject: 'fleet/f', id: 'r1' });
+  const skips = Object.fromEntries(await store.origins.skips());
+  expect([reason, skips]).toEqual(version >= 10 ? ['ticket 7', { weekly: 1 }] : [null, {}]);
   await store.audit.append(auditFact('next'));
 }
 
@@ -76,7 +79,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
   'a SQLite store of version %i opens with all that it holds',
   (version) =>
     withSqlite(async (_, beside) => {
@@ -92,7 +95,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
     }),
 );
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
   'a command sees all of a store of version %i [OPS-23]',
   (version) =>
     withSqlite(async (_, beside) => {

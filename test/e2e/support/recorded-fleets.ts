@@ -3,6 +3,7 @@ import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import { expect } from 'vitest';
 
 import { FreezeClient } from '../../../client/freezes/freeze-client.ts';
+import { requireGates } from '../../../client/temporal/check-gates.ts';
 import { MachineClient } from '../../../client/temporal/machine-client.ts';
 import { requirePinned } from '../../../client/temporal/require-pinned.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
@@ -236,6 +237,7 @@ export const othersByType = {
   'watch-schedule': 'watchSchedule',
   'plan-replica': 'planReplica',
   'plan-cluster': 'planCluster',
+  'check-gates': 'checkGates',
   'check-pinned': 'checkPinned',
   'read-machines': 'readMachines',
   'read-records': 'readRecords',
@@ -307,6 +309,7 @@ export async function recordQuestions(environment: FleetEnvironment): Promise<vo
     bytesPerSecond: null,
   };
   expect(await sources.pauseOnMachines([{ ...pause, holds: [hold] }])).toEqual([false]);
+  await expect(requireGates(environment.temporal, { soak: ['none'] })).rejects.toThrow('none');
   await expect(requirePinned(environment.temporal, '0'.repeat(64))).rejects.toThrow('snapshot');
 }
 
