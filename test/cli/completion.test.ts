@@ -28,7 +28,7 @@ test('bash completes commands, those below them, and their options', async () =>
   const script = join(directory, 'quorumshift');
   await writeFile(script, (await runCli(['completion', 'bash'])).stdout);
   expect(await offered(script, 'quorumshift fi')).toEqual(['finalize']);
-  expect(await offered(script, 'quorumshift cluster --api x pa')).toEqual(['pause']);
+  expect(await offered(script, 'quorumshift cluster --api x pau')).toEqual(['pause']);
   expect(await offered(script, 'quorumshift rollback kv/n1 --rea')).toEqual(['--reason']);
 });
 

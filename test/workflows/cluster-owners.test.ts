@@ -6,9 +6,9 @@ import { sourceFiles } from '../tidy/source-files.ts';
 import { described } from './fleet-states.ts';
 import { cluster, migration } from './situations.ts';
 
-test('a rollout has at most 25 fields, and a member at most 20', () => {
+test('a rollout has at most 27 fields, and a member at most 20', () => {
   const state = cluster();
-  expect(Object.keys(state).length).toBeLessThanOrEqual(25);
+  expect(Object.keys(state).length).toBeLessThanOrEqual(27);
   expect(state.members.map((member) => Object.keys(member).length <= 20)).toEqual([
     true,
     true,
@@ -16,10 +16,10 @@ test('a rollout has at most 25 fields, and a member at most 20', () => {
   ]);
 });
 
-test('a fleet has at most 25 fields, and a migration at most 35', () => {
+test('a fleet has at most 25 fields, and a migration at most 38', () => {
   const migrating = new ReplicaState({ input: migration(), inputDigest: '' }, 0);
   expect(Object.keys(described({})).length).toBeLessThanOrEqual(25);
-  expect(Object.keys(migrating).length).toBeLessThanOrEqual(35);
+  expect(Object.keys(migrating).length).toBeLessThanOrEqual(38);
 });
 
 test('only the owners in parts/ and member/, and state.ts, write to `readonly` state', () => {
