@@ -161,6 +161,8 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Re
   readonly roster?: GroupRoster;
   /** Its rollout may keep the node stopped until the next window, so no agent may start it. */
   readonly holdsForWindow?: boolean;
+  /** Its rollout has gates to ask before a finalize, so only that rollout may order one. */
+  readonly hasFinalizeGate?: true;
   /** Whether its rollout has its node rescued (AVAIL-6). By default, its safeguards decide. */
   readonly rescues?: boolean;
   /** Whether there is a control store, for its notifications and its lines in the audit log. */

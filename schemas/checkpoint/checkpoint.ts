@@ -87,6 +87,7 @@ const migrationSchema = keptMigrationSchema.extend({
     coordinator: z.string().nullable(),
     roster: rosterSchema.exactOptional(),
     cancelledMs: z.number().exactOptional(),
+    hasFinalizeGate: z.literal(true).exactOptional(),
   }),
   rescue: z.object({ isDefault: z.boolean(), isRescued: z.boolean() }),
   lastSeen: journalMarkSchema.nullable(),

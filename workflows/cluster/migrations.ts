@@ -124,6 +124,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             lastSeen: member.record.lastSeen,
             holdsForWindow: atWindowEnd === 'hold' && windows.length > 0,
             rescues: rescue,
+            ...(rollout.policy.gates?.beforeFinalize?.length && { hasFinalizeGate: true as const }),
             site: siteTermsOf(state),
             ...signedOf(state),
           },

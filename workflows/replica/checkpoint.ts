@@ -31,7 +31,7 @@ import { canGoForward, canRollBack, isPresentProof, isSoaking, ReplicaState } fr
 
 export function checkpointOf(state: ReplicaState): MigrationCheckpoint {
   const { input, searchAttributes, hasStore, rollout, rescue, node } = state;
-  const { coordinator, isMember, cancelledMs } = rollout;
+  const { coordinator, isMember, cancelledMs, hasFinalizeGate } = rollout;
   const { isDefault, isRescued, holdsForWindow } = rescue;
   return {
     ...keptOf(state),
@@ -45,6 +45,7 @@ export function checkpointOf(state: ReplicaState): MigrationCheckpoint {
       coordinator,
       ...(node.roster && { roster: node.roster }),
       ...(cancelledMs !== undefined && { cancelledMs }),
+      ...(hasFinalizeGate && { hasFinalizeGate }),
     },
     rescue: { isDefault, isRescued },
     lastSeen: state.lastSeen ?? null,
@@ -176,6 +177,7 @@ export function stateFrom(
       notifies,
       ...(isMember && { coordinator }),
       ...(rollout.roster && { roster: rollout.roster }),
+      ...(rollout.hasFinalizeGate && { hasFinalizeGate: true as const }),
       ...(lastSeen && { lastSeen }),
     },
     nowMs,

@@ -49,6 +49,7 @@ import {
   canGoForward,
   canRollBack,
   canRollBackUnowned,
+  isFinalizeGated,
   isPresentProof,
   isRollbackHeld,
   isSoaking,
@@ -181,8 +182,13 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
   },
   complete: {
-    check: (state) =>
-      require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking'),
+    check: (state) => {
+      require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking');
+      const { cluster, member } = state.input.replica;
+      const command = `quorumshift cluster finalize ${cluster} --only ${member}`;
+      const required = `its rollout must ask its gates first, so run "${command}"`;
+      require(state, !isFinalizeGated(state), 'finalize', required);
+    },
     apply: (state, given) => {
       if (isRollbackHeld(state)) withdraw(state, 'rollback');
       decide(state, 'complete', decisionOf({ ...given, reason: '' }));

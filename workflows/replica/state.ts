@@ -134,6 +134,7 @@ export class ReplicaState {
     const { rescues: isDefault = rescue, holdsForWindow = false } = request;
     this.rescue = { isDefault, holdsForWindow, isRescued: false };
     this.rollout = new RolloutLink(coordinator, nowMs);
+    if (request.hasFinalizeGate) this.rollout.hasFinalizeGate = true;
     this.controls = new Controls(request);
     decide(this, 'rollback', rollback);
     this.kept = { liftedUnread: this.hasStore ? [] : null, standing: null, recorded: [] };
@@ -300,6 +301,8 @@ export class RolloutLink {
   coordinator: string | null;
   /** Whether a rollout began the migration, which then never stops its member by itself. */
   readonly isMember: boolean;
+  /** See {@link MigrateReplicaRequest}. */
+  declare hasFinalizeGate?: true;
   /** No workflow ran under the id at the last report. */
   isGone = false;
   /** Counts the rollout's requests for a report. */
@@ -336,6 +339,11 @@ export function phaseOf({ view }: ReplicaState): Phase | null {
 export function isSoaking(state: ReplicaState): boolean {
   const phase = phaseOf(state);
   return phase === 'soak' || phase === 'soak-validate';
+}
+
+/** Whether a finalize must be requested of the rollout, which asks its gates first (ROLL-10). */
+export function isFinalizeGated({ rollout }: ReplicaState): boolean {
+  return rollout.hasFinalizeGate === true && rollout.coordinator !== null;
 }
 
 export function canRollBack({ view }: ReplicaState): boolean {

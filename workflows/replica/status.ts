@@ -18,6 +18,7 @@ import {
   canGoForward,
   canRollBack,
   canRollBackUnowned,
+  isFinalizeGated,
   isRollbackHeld,
   isSoaking,
   offeredLosses,
@@ -141,7 +142,7 @@ function actionsOf(state: ReplicaState): string[] {
       ? ['rollback --cancel']
       : []),
     ...offeredLosses(state).map((loss) => `accept ${loss}`),
-    ...(isSoaking(state) ? ['complete'] : []),
+    ...(isSoaking(state) && !isFinalizeGated(state) ? ['complete'] : []),
     'throttle',
     'abandon',
   ];

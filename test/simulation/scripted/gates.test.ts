@@ -150,6 +150,20 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect([await fleet.ends(cluster), fleet.did('finalize')]).toEqual(['rolled-back', []]);
   });
 
+  test('are asked for one member too, because only its rollout takes that finalize', async () => {
+    const { fleet, says } = await open({ gates: { beforeFinalize: ['a'] }, finalize: 'manual' });
+    says['a'] = 'fail';
+    await fleet.waits(fleet.rollOut('cluster'), 'finalize');
+    await fleet.during(handOver(fleet.server, () => {}));
+    await fleet.waits(member, 'finalize');
+    await expect(fleet.request(member, 'complete')).rejects.toThrow('finalize c1 --only n1');
+    await fleet.request(cluster, 'complete', { only: ['n1'] });
+    await fleet.waits(cluster, 'gate');
+    expect(fleet.did('finalize')).toEqual([]);
+    says['a'] = 'pass';
+    expect([await fleet.ends(member), fleet.did('finalize')]).toEqual(['finalized', ['c1/n1']]);
+  });
+
   test('that are not defined fail the preflight and the plan', async () => {
     const { fleet } = await open({ gates: { beforeFinalize: ['typo'] } });
     const problem = 'the control plane’s configuration lacks it';
