@@ -82,6 +82,8 @@ export class Model {
   readonly #broughtBack = new Set<string>();
   /** When the workflow of a cluster was terminated, until it is started again. */
   readonly #lostMs = new Map<string, number>();
+  /** When a lost cluster got a new workflow, which must find a failure before it reports that. */
+  readonly #foundMs = new Map<string, number>();
   /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
   #stop: { arrivedMs: number } | null = null;
   /** Something has happened after which a step that has failed may be taken again. */
@@ -226,7 +228,7 @@ export class Model {
   clusterBegins(cluster: string): void {
     const world = this.#world;
     if (this.#isLostAgain(cluster)) this.#broughtBack.add(cluster);
-    this.#lostMs.delete(`cluster/${cluster}`);
+    if (this.#lostMs.delete(`cluster/${cluster}`)) this.#foundMs.set(cluster, world.nowMs);
     if (this.#begun.has(cluster)) this.#begunAgain.add(cluster);
     if (this.#begun.has(cluster)) return void this.#restarted.add(cluster);
     this.#begun.add(cluster);
@@ -237,7 +239,8 @@ export class Model {
     const failed = this.#clustersWhere(({ failedMs, lostMs = -Infinity }, name) => {
       if (failedMs === null) return false;
       const clusterMs = this.#lostMs.get(`cluster/${name}`) ?? world.nowMs;
-      return Math.min(clusterMs, lostMs < failedMs ? Infinity : lostMs) > failedMs + reportedMs;
+      const dueMs = Math.max(failedMs, this.#foundMs.get(name) ?? 0) + reportedMs;
+      return Math.min(clusterMs, lostMs < failedMs ? Infinity : lostMs) > dueMs;
     });
     if (failed.length > Number(this.#policy.failureBudget)) {
       world.violate('the failure budget is exceeded', `${cluster} begins after ${failed.join()}`);
