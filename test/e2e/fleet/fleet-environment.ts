@@ -430,13 +430,14 @@ export class FleetEnvironment extends ProductEnvironment {
       );
     }
     const notify = { exec: ['sh', '-c', `cat >> ${this.path('notices')}`] };
+    // An earlier release refuses these settings.
+    const recent = { gates: { shut: { exec: ['false'] } }, pageUrl: 'https://page.example' };
     await writeFile(
       this.path('control.json'),
       JSON.stringify({
         controlDir: this.controlDir,
         notify,
-        gates: { shut: { exec: ['false'] } },
-        pageUrl: 'https://page.example',
+        ...(this.#commandOf('api') === program && recent),
         api: { listen: '127.0.0.1:0' },
       }),
     );
