@@ -3,7 +3,7 @@
  * are both made from these tables. The help loads them, so they only name their bodies' schemas.
  */
 import type { Role } from '../control/store/token-table.ts';
-import type { Hold } from '../core/migration/holds.ts';
+import type { Hold } from '../core/decisions/decision.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';
 import { formOf } from '../core/situation/commands.ts';
 import type { BodyName, BodyOf } from '../schemas/http/steering.ts';

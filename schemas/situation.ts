@@ -1,18 +1,9 @@
 /** The facts of core/situation/, as the API sends them and the store and the machines keep them. */
 import { z } from 'zod';
 
-import { holdKinds } from '../core/migration/holds.ts';
+import { holdKinds } from '../core/decisions/decision.ts';
 import { interruptionCauses } from '../core/situation/answers.ts';
-
-export const authoredSchema = z.object({
-  by: z.string(),
-  reason: z.string(),
-  atMs: z.number().exactOptional(),
-});
-
-export const holdSchema = authoredSchema
-  .extend({ kind: z.enum(holdKinds) })
-  .meta({ id: 'Hold', description: 'a pause or a stop' });
+import { abandonSchema, authoredSchema, standingHoldSchema, standingSchema } from './decision.ts';
 
 const subject = z.string().describe('the id of its workflow');
 
@@ -21,8 +12,10 @@ export const accountsSchema = z
     z.object({
       subject,
       parent: z.string().exactOptional(),
-      holds: z.array(holdSchema).readonly().exactOptional(),
-      abandon: authoredSchema.optional(),
+      holds: z.array(standingHoldSchema).readonly().exactOptional(),
+      abandon: abandonSchema.optional(),
+      decided: z.array(standingSchema).readonly().exactOptional(),
+      staysBack: z.string().exactOptional(),
       hasFailed: z.literal(true).exactOptional(),
       startedMs: z.number().exactOptional(),
       isDown: z.boolean().exactOptional(),
@@ -42,13 +35,17 @@ export const resumeFormFields = {
     .max(20)
     .exactOptional()
     .describe(
-      'lifts only the holds with these ids, or undoes that abandon, and is refused if another one stands',
+      'ends only the decisions with these ids, and is refused if another pause or stop holds the run',
     ),
 };
 
-const standingHoldSchema = authoredSchema
+const heldSchema = authoredSchema
   .extend({ subject, kind: z.enum([...holdKinds, 'abandoned']), id: z.string() })
   .meta({ id: 'StandingHold' });
+
+const decidedSchema = standingSchema.extend({
+  command: z.string().exactOptional().describe('the resume that undoes it'),
+});
 
 const approval = z.string().nullable().describe('why the resume needs the role `approve`');
 
@@ -56,7 +53,11 @@ const factFields = {
   down: z.array(z.string()).describe('the replicas whose nodes the run has left stopped'),
   unchecked: z.array(z.string()).describe('the replicas and rollouts that could not be checked'),
   store: z.enum(['silent', 'restored']).nullable().describe('why a hold may be forgotten'),
-  holds: z.array(standingHoldSchema).describe('the abandons, stops and pauses at every level'),
+  holds: z.array(heldSchema).describe('the abandons, stops and pauses at every level'),
+  decided: z
+    .array(decidedSchema)
+    .exactOptional()
+    .describe('the rollbacks and skips that people have requested at every level'),
 };
 
 export const situationSchema = z
@@ -98,7 +99,8 @@ export const situationSchema = z
 export const resumedSchema = z
   .object({
     did: z.enum(['continued', 'resumed', 'nothing']),
-    lifted: z.array(standingHoldSchema),
+    lifted: z.array(heldSchema),
+    undone: z.array(decidedSchema).exactOptional().describe('the rollbacks that it has ended'),
     ...factFields,
   })
   .meta({ id: 'Resumed', description: 'what a resume has done, and what still stands' });

@@ -6,10 +6,10 @@
 import { defineQuery, defineSignal } from '@temporalio/workflow';
 
 import type { Marked, ProofName } from '../activities/contract.ts';
-import type { GatePass } from '../core/gates/gates.ts';
+import type { Hold, PlainHold } from '../core/decisions/decision.ts';
+import type { Ledger } from '../core/decisions/ledger.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
-import type { Hold, KeptHold } from '../core/migration/holds.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { Account } from '../core/situation/answers.ts';
@@ -58,14 +58,16 @@ export interface WithTotals {
 export interface Operation extends Signed {
   readonly operationId: string;
   readonly by: string;
+  /** In a fleet's order, the person whose request the fleet passes on. */
+  readonly onBehalfOf?: string;
   /** For the audit log. Some requests require it. */
   readonly reason?: string;
-  /** When a hold was first accepted, which is part of its id. */
+  /** When the workflow has accepted it. */
   readonly atMs?: number;
 }
 
 /** Who decided something, and why. */
-export interface Decision {
+export interface Reasoned {
   readonly by: string;
   readonly reason: string;
 }
@@ -75,10 +77,22 @@ export interface Allowance {
   readonly allow: readonly Override[];
 }
 
-/** Which holds a resume lifts. By default, those of the run and of all its parts. */
+/** Which decisions a resume ends. By default, only its caller's own pauses of the run. */
 export interface Lifting extends Pick<ResumeForm, 'lift'> {
-  /** A rollout takes back only the pause that it has passed on. */
-  readonly liftsOnlyOwn?: true;
+  /** The caller lacks the role `approve`, and so may not undo a rollback. */
+  readonly mayNotUndo?: true;
+  /** The workflow's choice, made when the request has arrived. */
+  readonly ends?: readonly string[];
+}
+
+export interface Passing {
+  /** The ids of the rollout's holds under which a rollback was requested. They do not delay it. */
+  readonly passes?: readonly string[];
+}
+
+/** Every start, order and report carries the records that both runs need (core/decisions/). */
+export interface WithDecisions {
+  readonly decisions?: Ledger;
 }
 
 export interface WithAccounts {
@@ -93,6 +107,8 @@ export interface Accepted extends WithAccounts {
   readonly paused?: boolean;
   /** The control store does not have the request yet, so it is lost if the workflow is. */
   readonly isDurable?: false;
+  /** The records that the store lacks then. A client that has the store open adds them. */
+  readonly unstored?: Ledger;
   /** The run that has accepted it. The client adds either id. */
   readonly migrationId?: string;
   readonly rolloutId?: string;
@@ -101,7 +117,7 @@ export interface Accepted extends WithAccounts {
     /** Such as `kv/n1`, `cluster kv` or `fleet prod`. */
     readonly name: string;
     /** The pause or stop that the continued run still has. */
-    readonly hold: Hold | null;
+    readonly hold: PlainHold | null;
   };
   /** The client derives this from the `accounts` that the run had when the resume arrived. */
   readonly resumed?: Resumed;
@@ -113,14 +129,14 @@ export interface WithSignals {
 }
 
 /** The resume that has started a workflow. A retry of that request must not lift a pause. */
-export interface Resuming extends WithSignals {
-  readonly resume?: Pick<Operation, 'operationId' | 'by'>;
+export interface Resuming extends WithSignals, WithDecisions {
+  readonly resume?: Pick<Operation, 'operationId' | 'by'> & Pick<Lifting, 'lift'>;
 }
 
 export interface SentHold {
   /** The id of the run; for a member, that of its rollout. */
   readonly id: string;
-  readonly hold: KeptHold;
+  readonly hold: Hold;
 }
 
 /** A pause or a stop that the control store keeps. Unlike an update, it waits for a worker. */
@@ -152,10 +168,8 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Re
   readonly gates?: MigrationGates;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
-  /** The pause that stands in the audit log. */
-  readonly heldBy?: Hold;
   /** A rollback requested with the start. No step goes forward before it has been decided. */
-  readonly rollback?: Decision;
+  readonly rollback?: Reasoned;
   /** Workflow id of the rollout that it belongs to. */
   readonly coordinator?: string;
   readonly roster?: GroupRoster;
@@ -195,7 +209,7 @@ export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
 
 /**
  * An order from a member's rollout. Each acts like the update of the same name, except `begin`,
- * which allows the member to be stopped now.
+ * which allows the member to be stopped now, and `decide`, which only carries the decisions.
  */
 export type MemberOrder = Operation & {
   /** Other migrations of the replica ignore the order. */
@@ -204,13 +218,13 @@ export type MemberOrder = Operation & {
   /** Sent with a rollback, because the members may have changed since the start. */
   readonly roster?: GroupRoster;
 } & OfCancel &
-  Lifting &
+  WithDecisions &
   WithSiteTerms &
   // A step that has not begun by `notAfterMs` (Unix time; the end of the window) needs a new
   // permission.
   (
     | { readonly order: 'begin'; readonly notAfterMs?: number }
-    | { readonly order: 'pause' | 'complete' }
+    | { readonly order: 'decide' | 'complete' }
     | ({ readonly order: 'allow' } & Allowance)
     | {
         readonly order: 'resume';
@@ -228,7 +242,8 @@ export type MemberOrder = Operation & {
         readonly checkedUntilMs?: number;
       }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
-    | { readonly order: 'rollback' | 'abandon'; readonly reason: string }
+    | ({ readonly order: 'rollback'; readonly reason: string } & Passing)
+    | { readonly order: 'abandon'; readonly reason: string }
   );
 
 export const memberOrderSignal = defineSignal<[MemberOrder]>('memberOrder');
@@ -308,8 +323,7 @@ export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
       };
   /** Workflow id of the fleet that coordinates it; null for one that was started alone. */
   readonly coordinator: string | null;
-  /** Requested with the start: a fleet's pause and rate limit. */
-  readonly paused?: boolean;
+  /** The fleet's rate limit. */
   readonly bytesPerSecond?: number | null;
   /** The fleet's deadline, after which no cutover happens. */
   readonly deadlineAtMs?: number | null;
@@ -359,7 +373,8 @@ interface OfCancel {
   readonly cancelledMs?: number;
 }
 
-export interface SentMemberReport extends MemberReport, OfCancel, Marked, WithAccounts {
+export interface SentMemberReport
+  extends MemberReport, OfCancel, Marked, WithAccounts, WithDecisions {
   readonly inputDigest?: string;
   /** Its rollback is a rescue, and no failure (AVAIL-6). */
   readonly isRescued?: true;
@@ -394,34 +409,24 @@ interface OfSlot {
   readonly slotMs?: number;
 }
 
-interface OfFleet extends Operation, OfSlot, WithSiteTerms, Lifting {
+interface OfFleet extends Operation, OfSlot, WithSiteTerms, WithDecisions {
   /** Another rollout of the cluster, begun while the order was on its way, ignores it. */
   readonly rolloutId?: string;
 }
 
 export type ClusterOrder = OfFleet &
   (
-    | { readonly order: 'pause' | 'approve' }
+    | { readonly order: 'decide' | 'approve' }
     /** With `isOfWave`, the policy has decided it, so it waits during a freeze. */
     | { readonly order: 'complete'; readonly isOfWave?: true }
-    /**
-     * With `needsSlot`, it brings its stopped member back, and then waits for a slot. A pause that
-     * is newer than `requestedMs` stays, and with `keepsMemberPauses` every member's own.
-     */
-    | {
-        readonly order: 'resume';
-        readonly needsSlot?: true;
-        readonly requestedMs?: number;
-        readonly keepsMemberPauses?: true;
-      }
-    | { readonly order: 'passGate'; readonly pass: GatePass }
+    /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
+    | { readonly order: 'resume'; readonly needsSlot?: true }
     /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
     /** Ends the cluster's rollout, unless it has touched a member. */
     | { readonly order: 'give-up' }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
-    /** It waits for a pause of the cluster that is newer than `requestedMs`. */
-    | { readonly order: 'rollback'; readonly reason: string; readonly requestedMs?: number }
+    | { readonly order: 'rollback'; readonly reason: string }
     /** With `ifUnread`, only a rollout that has not read its pinned configuration obeys. */
     | { readonly order: 'abandon'; readonly reason: string; readonly ifUnread?: true }
   );
@@ -435,14 +440,15 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 
 export type ClusterReport = FleetStatus['clusters'][number];
 
-export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, WithAccounts {
+export interface SentClusterReport
+  extends ClusterReport, OfSlot, WithEffect, WithAccounts, WithDecisions {
   /** Only deleted members remain, so an operator can skip it (ROLL-9). */
   readonly isDeleted?: true;
   /** The rollback with which it has ended. */
-  readonly rollback?: Decision;
+  readonly rollback?: Reasoned;
   /** It has ended because it was blocked or deleted. */
   readonly hasGivenUp?: true;
-  /** The machines of its members; only if it waits for a slot, or its members have changed. */
+  /** The machines of its members; only if it waits for a slot, rolls back, or has other members. */
   readonly hosts?: readonly string[];
 }
 

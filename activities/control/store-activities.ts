@@ -5,10 +5,10 @@ import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@t
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { writeReport } from '../../control/reports/write-report.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
-import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { scheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
+import { convertDecisions, keepHold, storeDecisions } from '../../control/runs/stored-decisions.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
@@ -25,6 +25,9 @@ export interface StoreContext {
   readonly notifies: boolean;
 }
 
+/** Earlier releases have read their decisions back from these lines. */
+const decidingActions: readonly string[] = ['start', 'pause', 'stop', 'resume', 'abandon'];
+
 export function createStoreActivities(context: StoreContext): StoreActivities {
   const { store, client, notifies } = context;
   const { snapshots, rollouts } = store;
@@ -37,6 +40,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
       if ([restoreAction, lossAction].includes(entry.action)) {
         throw fail('request.invalid', { reason: `only a restore writes "${entry.action}"` });
       }
+      if (decidingActions.includes(entry.action)) await convertDecisions(store, entry.subject);
       const totals = ending && (await writeReport(store, entry.subject, ending));
       await store.audit.append(entry);
       return totals;
@@ -62,7 +66,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     describeRuns: asActivity((request) => describeRuns(context, request)),
     fleetResult: asActivity((request) => fleetResult(client, request)),
     recallRun: asActivity((request) => recallRun(store, request)),
-    keepRun: asActivity((request) => store.runs.put(request)),
+    keepRun: asActivity(async ({ decisions, ...run }) => {
+      await storeDecisions(store, run, decisions);
+      await store.runs.put(run);
+    }),
     keepHold: asActivity((request) => keepHold(store, request)),
     openRollouts: () => asActivity(() => openRollouts(store))(null),
   };

@@ -1,7 +1,7 @@
 /** Takes the replica for a workflow, and reads its record. */
 import { fail } from '../../core/errors.ts';
 import { launcherVariable } from '../../core/migrate-launcher.ts';
-import { unknownAuthor } from '../../core/migration/holds.ts';
+import { unknownAuthor } from '../../core/decisions/decision.ts';
 import { hasStoppedNode } from '../../core/migration/step-facts.ts';
 import { isNodeDown } from '../../core/phases.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';

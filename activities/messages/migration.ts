@@ -1,9 +1,9 @@
 /** The messages with which a workflow takes a replica and runs its steps. */
+import type { PlainHold } from '../../core/decisions/decision.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
 import type { Space } from '../../core/migration/compaction.ts';
 import type { Downtime } from '../../core/migration/downtime.ts';
-import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { MachineNotes } from '../../core/migration/machine-notes.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
@@ -165,7 +165,7 @@ export interface BindingRequest extends Addressee {
 export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswer, 'alarms'> {
   /** The input of the open migration, if it was requested. */
   readonly input?: MigrationInput;
-  readonly holds?: readonly Hold[];
+  readonly holds?: readonly PlainHold[];
   /** The throttle on the machine, if one was sent. Absent from agents before 0.14.0. */
   readonly bytesPerSecond?: number | null;
   readonly startedMs?: number;
@@ -180,7 +180,7 @@ export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswe
 /** The last pause or throttle that was requested for a migration, by any workflow. */
 export interface RequestedControl {
   /** Who has paused it; absent if the machine was not sent that. */
-  readonly holds?: readonly Hold[];
+  readonly holds?: readonly PlainHold[];
   readonly paused: boolean;
   readonly bytesPerSecond: number | null;
 }
@@ -303,7 +303,7 @@ export interface AcceptRequest extends DecisionRequest {
 
 export interface ControlRequest extends Addressee {
   /** The authors of the pause. */
-  readonly heldBy?: readonly Hold[];
+  readonly heldBy?: readonly PlainHold[];
   /** The order of requests: the later one counts, even if it arrives first. */
   readonly order: { readonly lease: number; readonly version: number };
   readonly paused: boolean;

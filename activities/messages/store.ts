@@ -2,11 +2,12 @@
 import type { RunEnding } from '../../control/reports/write-report.ts';
 import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
-import type { KeepAnswer, KeepRequest } from '../../control/runs/kept-holds.ts';
 import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
 import type { OpenRollouts } from '../../control/runs/open-rollouts.ts';
 import type { PlacedReplica, Recalled, RecallRequest } from '../../control/runs/recall-run.ts';
 import type { ScheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
+import type { KeepAnswer, KeepRequest } from '../../control/runs/stored-decisions.ts';
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import type { GateAnswer, GateNames, GateRequest, GateSubject } from '../../core/gates/gates.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ReportTotals } from '../../schemas/http/report.ts';
@@ -167,7 +168,7 @@ export interface StoreActivities {
   /** Reads what earlier workflows of a run have left (OPS-16). */
   recallRun(request: RecallRequest): Promise<Recalled>;
   /** Durably stores a rollout's input and decisions, unless a later version is stored. */
-  keepRun(request: KeptVersion): Promise<void>;
+  keepRun(request: KeptVersion & { readonly decisions: Ledger }): Promise<void>;
   /** Durably keeps a pause or a stop that no workflow has taken (OPS-20). */
   keepHold(request: KeepRequest): Promise<KeepAnswer>;
   openRollouts(): Promise<OpenRollouts>;

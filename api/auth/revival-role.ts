@@ -82,7 +82,7 @@ async function approvalWhileRunning(
   const workflow = await sources.latest(subject);
   if (isStart) {
     // A start waits for a workflow that is still recording its abandon.
-    const stored = storedFacts(await sources.recall({ subject, id }));
+    const stored = storedFacts(await sources.recall({ subject, id }), subject);
     const own = workflow?.id === id ? workflow : undefined;
     return situationOf({ subject, runs: [{ subject, workflow: own, stored }] }).approval;
   }

@@ -16,7 +16,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { leaseMs } from '../../control/store/operation-table.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { fail, hasCode } from '../../core/errors.ts';
-import { isKeptCode } from '../../core/migration/holds.ts';
+import { isKeptCode } from '../../core/decisions/decision.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';

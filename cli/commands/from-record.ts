@@ -19,6 +19,7 @@ interface FromRecordOptions extends TemporalOptions {
   readonly output: OutputFormat;
   readonly stateDir: string;
   readonly reason?: string;
+  readonly lift?: readonly string[];
 }
 
 export async function resumeFromRecord(
@@ -27,7 +28,7 @@ export async function resumeFromRecord(
 ): Promise<StartedMigration> {
   const migration = await ownerOf(text, { action: 'resume', stateDir: options.stateDir });
   const started = await withTemporal(options, (given) =>
-    new MigrationClient(given).start(migration.input, { isFromRecord: true }),
+    new MigrationClient(given).start(migration.input, { isFromRecord: true, lift: options.lift }),
   );
   const paused = await isPaused(text, options.stateDir);
   print(options.output, { t: 'adopted', ...started, paused }, () =>

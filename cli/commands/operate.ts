@@ -1,6 +1,7 @@
 /** Steering: `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, … */
 import type { Migrations } from '../../client/migrations.ts';
 import { idIn, migrationSubject } from '../../client/run-names.ts';
+import { exitCodes } from '../../core/error-codes/definition.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Override } from '../../core/migration/overrides.ts';
@@ -13,11 +14,16 @@ import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { defaultHostSocket, print } from '../text/output.ts';
-import { announceRollback } from '../watch/rollback-plan.ts';
-import { acceptedText, rollbackText, withDurability } from '../text/request-text.ts';
+import {
+  acceptedText,
+  resumeExitCode,
+  rollbackText,
+  withDurability,
+} from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilRunning, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
+import { announceRollback } from '../watch/rollback-plan.ts';
 import { withOverrides } from '../watch/with-overrides.ts';
 
 interface OperateOptions extends ConnectionOptions, WaitOptions, ResumeForm {
@@ -58,7 +64,9 @@ function steer(call: Steering, goal?: Goal) {
     const replica = parseReplica(text);
     const accepted = await withMigrations(options, (client) => call(client, replica, options));
     print(options.output, { t: 'accepted', ...accepted }, () => acceptedText(accepted));
-    if (goal !== undefined) await follow(text, accepted, { ...goal, ...options });
+    process.exitCode = resumeExitCode(accepted, options);
+    if (goal !== undefined && process.exitCode === exitCodes.ok)
+      await follow(text, accepted, { ...goal, ...options });
   };
 }
 

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { RunSubject } from '../../client/run-names.ts';
 import type { OpenStore } from '../../client/temporal/temporal-sources.ts';
 import { hasCode } from '../../core/errors.ts';
-import type { Hold } from '../../core/migration/holds.ts';
+import type { Hold } from '../../core/decisions/decision.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { identity } from './identity.ts';

@@ -64,7 +64,7 @@ export function addCommands(program: Command): void {
         new Option(
           '--from-record',
           'start a new workflow that continues from the record on this machine; needs Temporal',
-        ).conflicts(['lift', 'ifInterrupted']),
+        ).conflicts('ifInterrupted'),
         stateDirOption(),
       ],
       rollback: [

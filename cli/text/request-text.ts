@@ -1,8 +1,10 @@
 /** Text about the requests of operators: which ones are possible, and their answers. */
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
+import { decisionText } from '../../core/decisions/decision.ts';
+import { exitCodes } from '../../core/error-codes/definition.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrateLauncher } from '../../core/migrate-launcher.ts';
-import { holdText } from '../../core/migration/holds.ts';
+import type { ResumeForm } from '../../core/situation/commands.ts';
 import { notDurableText, resumedTexts } from '../../core/situation/sentences.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { printedWord } from '../../core/text/shell-word.ts';
@@ -41,6 +43,14 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
   return words.filter((word) => word !== '').join(' ');
 }
 
+/** A plain resume has not done all that its caller may expect while a decision stands in its way. */
+export function resumeExitCode({ resumed }: Accepted, options: object): number {
+  const { lift, ifInterrupted }: ResumeForm = options;
+  const isPlain = lift === undefined && ifInterrupted !== true;
+  const isLeft = resumed?.holds.length || resumed?.decided?.some(({ command }) => command);
+  return isPlain && isLeft ? exitCodes.needsOperator : exitCodes.ok;
+}
+
 /** The answer to a request. A resume says what it has done, and what still stands. */
 export function acceptedText(accepted: Accepted): string {
   return withDurability(doneText(accepted), accepted);
@@ -56,5 +66,5 @@ function doneText({ continued, resumed, migrationId, rolloutId }: Accepted): str
     : 'accepted';
   if (resumed !== undefined) return resumedTexts(resumed, did).map(oneLine).join('\n');
   const { hold } = continued ?? {};
-  return hold ? `${did}\nstill ${hold.kind}: ${oneLine(holdText(hold))}` : did;
+  return hold ? `${did}\nstill ${hold.kind}: ${oneLine(decisionText(hold))}` : did;
 }

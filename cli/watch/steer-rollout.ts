@@ -2,12 +2,13 @@
 import type { ControlPlane } from '../../client/control-plane.ts';
 import { clusterSubject, fleetSubject } from '../../client/run-names.ts';
 import type { SteeringCommand } from '../../client/steering-requests.ts';
+import { exitCodes } from '../../core/error-codes/definition.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { print } from '../text/output.ts';
-import { acceptedText, pausedText } from '../text/request-text.ts';
+import { acceptedText, pausedText, resumeExitCode } from '../text/request-text.ts';
 import { goals, untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
 import { announceRollback } from './rollback-plan.ts';
 import type { WatchOptions } from './watch.ts';
@@ -65,7 +66,8 @@ export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
       { t: 'accepted', ...accepted },
       () => `${acceptedText(accepted)}${paused}`,
     );
-    if (options.wait !== true) return;
+    process.exitCode = resumeExitCode(accepted, options);
+    if (options.wait !== true || process.exitCode !== exitCodes.ok) return;
     const { rolloutId = null } = accepted;
     await withControlPlane(options, async (plane) => {
       if (accepted.continued) await untilRunning(() => look(plane, name, rolloutId));

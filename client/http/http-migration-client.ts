@@ -58,9 +58,16 @@ export class HttpMigrationClient implements Migrations {
    */
   async resumeFromRecord(
     path: ReplicaName,
-    { host, ...options }: OperationOptions & { readonly host?: string } = {},
+    {
+      host,
+      lift,
+      ...options
+    }: OperationOptions & {
+      readonly host?: string;
+      readonly lift?: readonly string[] | undefined;
+    } = {},
   ): Promise<StartedMigration> {
-    const body = host === undefined ? {} : { host };
+    const body = { ...(host !== undefined && { host }), ...(lift && { lift: [...lift] }) };
     const resource = '/v1/migrations/{cluster}/{member}/resume-from-record';
     return this.#api.change(
       ({ POST }, header, signal) => POST(resource, { params: { path, header }, body, signal }),

@@ -1,4 +1,5 @@
 /** Keeps a request that does not name an abandon from undoing it (OPS-16). */
+import { standingOf } from '../../core/decisions/ledger.ts';
 import { fail } from '../../core/errors.ts';
 import { resumeCommand, subjectText } from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
@@ -14,7 +15,16 @@ import { askingOnce, type RunSources } from './run-sources.ts';
  */
 export async function requireNotAbandoned(
   given: RunSources,
-  { isStored, ...wanted }: { readonly workflowId: string; readonly id: string; isStored?: boolean },
+  {
+    isStored,
+    lift = [],
+    ...wanted
+  }: {
+    readonly workflowId: string;
+    readonly id: string;
+    isStored?: boolean;
+    lift?: readonly string[];
+  },
 ): Promise<void> {
   const sources = askingOnce(given);
   const { workflowId: subject, id } = wanted;
@@ -26,7 +36,7 @@ export async function requireNotAbandoned(
   // A start continues only its own run.
   const run = { ...found, parent: null, above: null };
   const accounts = await lastAccounts(sources, run);
-  requireNamed(await readSituation(sources, run, { isWhole: true, accounts }), []);
+  requireNamed(await readSituation(sources, run, { isWhole: true, accounts }), lift);
 }
 
 /** Without the store, only the closed workflow knows who has abandoned it, as a status shows. */
@@ -34,7 +44,9 @@ export async function lastAccounts(
   sources: RunSources,
   { workflowId, cause, recalled }: InterruptedRun,
 ): ReturnType<NonNullable<RunSources['accounts']>> {
-  const isUnknown = cause === 'abandoned' && recalled?.past?.abandonedBy == null;
+  const isUnknown =
+    cause === 'abandoned' &&
+    standingOf(recalled?.decisions ?? [], 'abandoned', workflowId) === undefined;
   return isUnknown ? sources.accounts?.(workflowId) : undefined;
 }
 

@@ -14,7 +14,7 @@ import type {
   MigrationStatus,
 } from '../../workflows/messages.ts';
 import type { RunSubject } from '../run-names.ts';
-import { keptError, type Holder, type HoldRequest } from './hold-run.ts';
+import { holdFor, keptError, type Holder, type HoldRequest } from './hold-run.ts';
 
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
@@ -51,7 +51,7 @@ export async function confirmHold(
   if (open.length === 0) return accepted;
   const run = { subject: subject.workflowId, id: accepted[subject.idName] ?? '' };
   // The workflow has the hold even if the store does not answer.
-  const kept = await confirmer.store.keep({ ...run, hold: request });
+  const kept = await confirmer.store.keep({ ...run, hold: holdFor(subject, request) });
   if (kept?.hold === null) return accepted;
   if (kept !== null)
     await confirmer.signal(run.subject, { id: runIdOf(run), hold: kept.hold }).catch(() => {});
@@ -86,7 +86,12 @@ async function stillOpen(confirmer: Confirmer, runs: readonly Open[]): Promise<O
 function partsOf(status: ClusterStatus | FleetStatus): string[] {
   if ('members' in status) {
     const { cluster } = status.rollout;
-    const moving = status.members.filter(({ stage }) => stage === 'moving');
+    const moving = status.members.filter(
+      ({ stage, report }) =>
+        ['moving', 'failed', 'soaking'].includes(stage) &&
+        !report?.outcome &&
+        (stage === 'moving' || report?.rollingBack === true),
+    );
     return moving.map(({ member }) => replicaWorkflowId({ cluster, member }));
   }
   return status.clusters

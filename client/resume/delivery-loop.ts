@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../core/errors.ts';
 import { connected, type BackgroundWork } from '../background-work.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
-import { HoldDelivery } from './deliver-holds.ts';
+import { deliverHolds } from './deliver-holds.ts';
 import { GonePartReports } from './report-gone-parts.ts';
 
 /** The pause between two searches. */
@@ -13,7 +13,6 @@ const holdsMs = 10_000;
 /** Runs until `signal` is aborted. It never rejects. */
 export async function keepDeliveringHolds(given: BackgroundWork): Promise<void> {
   const { log, signal } = given;
-  const delivery = new HoldDelivery();
   const gone = new GonePartReports();
   let hasFailed = false;
   while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false)) {
@@ -21,7 +20,7 @@ export async function keepDeliveringHolds(given: BackgroundWork): Promise<void> 
       await connected(given, async (client, store) => {
         const sources = new TemporalSources({ client });
         do {
-          await delivery.deliver(store, (to, sent) => sources.signalHold(to, sent));
+          await deliverHolds(store, (to, sent) => sources.signalHold(to, sent));
           await gone.send(client);
         } while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false));
       });

@@ -59,7 +59,7 @@ async function findRollout(
   if (id === null) return null;
   const recalled = id === past?.id || id === named ? newest : await recall(id);
   const own = latest?.id === id && latest.run !== 'failed' ? latest : null;
-  const answers = { subject: workflowId, workflow: own, stored: storedFacts(recalled) };
+  const answers = { subject: workflowId, workflow: own, stored: storedFacts(recalled, workflowId), kept: recalled?.decisions };
   const fleet =
     recalled === null ? own?.fleet : recalled.fleet?.hasResult === false && recalled.fleet.name;
   return interrupted(sources, {
@@ -118,7 +118,8 @@ async function findMigration(
   const answers = {
     subject: workflowId,
     workflow: latest?.id === id ? latest : null,
-    stored: storedFacts(recalled),
+    stored: storedFacts(recalled, workflowId),
+    kept: recalled?.decisions,
     record: recordedFacts(placed, id),
   };
   const above = rolloutIdOf(id) === null ? null : clusterWorkflowId(replica.cluster);

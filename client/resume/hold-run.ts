@@ -9,9 +9,9 @@ import type {
   PlacedReplica,
   Recalled,
 } from '../../activities/contract.ts';
+import { decisionOf, type DecisionRequest, type Hold } from '../../core/decisions/decision.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, parseReplica, replicaText, runIdOf } from '../../core/ids.ts';
-import type { KeptHold } from '../../core/migration/holds.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { RunSubject } from '../run-names.ts';
@@ -19,7 +19,12 @@ import { findInterrupted } from './find-interrupted.ts';
 import { passHoldOn, type HeldRun, type Messenger } from './pass-hold-on.ts';
 import type { RunSources } from './run-sources.ts';
 
-export type HoldRequest = KeepRequest['hold'];
+export type HoldRequest = DecisionRequest & Pick<Hold, 'kind'>;
+
+/** The same record that the workflow makes of the request. */
+export function holdFor({ workflowId }: RunSubject, request: HoldRequest): Hold {
+  return decisionOf(request.kind, workflowId, request);
+}
 
 export interface HoldKeeper extends Pick<RunSources, 'recall'> {
   /** Null if there is no store, or if it does not answer soon. */
@@ -72,7 +77,11 @@ export async function holdRun(
       ? 'no control worker answers'
       : 'it is still starting'
     : 'it is interrupted';
-  const answer = await store.keep({ subject: workflowId, id: run.id, hold: request });
+  const answer = await store.keep({
+    subject: workflowId,
+    id: run.id,
+    hold: holdFor(subject, request),
+  });
   if (answer === null) throw isSilent ? failure : notKept(subject, request, why);
   const accepted = { fresh: answer.hold !== null, [idName]: run.id };
   if (answer.hold === null) return accepted;
@@ -92,7 +101,7 @@ export async function holdWithoutTemporal(
 ): Promise<Accepted> {
   const run = await storedRun(store, subject).catch(() => null);
   const isMeant = run !== null && run.id === runIdOf({ ...run, id: subject.id ?? run.id });
-  const answer = isMeant ? await store.keep({ ...run, hold: request }) : null;
+  const answer = isMeant ? await store.keep({ ...run, hold: holdFor(subject, request) }) : null;
   if (run === null || answer === null) throw failure;
   if (answer.hold === null) return { fresh: false };
   const unreached = run.subject.startsWith('replica/') ? run.replicas.slice(0, 1) : [];
@@ -148,7 +157,7 @@ function replicasIn(recalled: Recalled | null): readonly PlacedReplica[] {
   return recalled?.details?.replicas ?? [];
 }
 
-function requestText({ kind }: Pick<KeptHold, 'kind'>): string {
+function requestText({ kind }: Pick<Hold, 'kind'>): string {
   return kind === 'stopped' ? 'stop' : 'pause';
 }
 
@@ -158,7 +167,7 @@ function notKept({ text }: RunSubject, request: HoldRequest, reason: string): Er
 
 export function keptError(
   { workflowId, text }: RunSubject,
-  hold: Pick<KeptHold, 'kind'>,
+  hold: Pick<Hold, 'kind'>,
   { why, unreached }: { readonly why: string; readonly unreached: readonly PlacedReplica[] | null },
 ): Error {
   const details = { action: requestText(hold), subject: text, reason: why };

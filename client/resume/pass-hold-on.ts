@@ -2,14 +2,14 @@
 import pLimit from 'p-limit';
 
 import type { PlacedReplica } from '../../activities/contract.ts';
+import type { Hold } from '../../core/decisions/decision.ts';
 import { clusterWorkflowId, replicaWorkflowId, runIdOf } from '../../core/ids.ts';
-import { withHold, type KeptHold } from '../../core/migration/holds.ts';
 import { isInTransition, isPhase } from '../../core/phases.ts';
 import type { SentHold } from '../../workflows/messages.ts';
 import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
 import { askingOnce, type LatestRun, type RunSources } from './run-sources.ts';
-import { belongsTo, shownHold } from './source-facts.ts';
+import { belongsTo } from './source-facts.ts';
 
 export interface Messenger {
   readonly sources: RunSources;
@@ -37,13 +37,13 @@ interface Reach {
 const askedAtOnce = 16;
 
 /** It never fails, because the hold is kept already, and the store worker signals it too. */
-export function passHoldOn(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+export function passHoldOn(messenger: Messenger, run: HeldRun, hold: Hold): Promise<Reach> {
   const pass = run.isRunning ? toWorkflow : toParts;
   return pass(messenger, run, hold).catch(() => ({ isInEffect: false, unreached: null }));
 }
 
 /** The workflow passes it on when it has a worker. Until then, no machine can be reached. */
-async function toWorkflow(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+async function toWorkflow(messenger: Messenger, run: HeldRun, hold: Hold): Promise<Reach> {
   const { subject, id, replicas } = run;
   await messenger.signal(subject, { id: runIdOf(run), hold });
   if (subject.startsWith('replica/'))
@@ -57,11 +57,10 @@ async function toWorkflow(messenger: Messenger, run: HeldRun, hold: KeptHold): P
   return { isInEffect: false, unreached: unreached.flat() };
 }
 
-async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+async function toParts(messenger: Messenger, run: HeldRun, hold: Hold): Promise<Reach> {
   const { subject, replicas } = run;
   const isMigration = subject.startsWith('replica/');
   const id = runIdOf(run);
-  const passedOnBy = (by: string): KeptHold => ({ ...hold, kind: 'paused', by, reason: '' });
   // The records come first. If no workflow runs afterwards, their leases belong to closed ones.
   const records = await messenger.sources.records(replicas, true);
   const sources = askingOnce(messenger.sources);
@@ -69,7 +68,7 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Prom
     const latest = await sources.latest(workflowId);
     return belongsTo(latest?.id, id) ? latest : null;
   };
-  const signals = new Map<string, KeptHold>();
+  const signals = new Set<string>();
   const pauses: MachinePause[] = [];
   const unreached: PlacedReplica[] = [];
   await pLimit(askedAtOnce).map(records, async (placed) => {
@@ -81,17 +80,13 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Prom
     // Temporal knows every member that has begun, unless it has lost their rollout too.
     const mayBeDown = member === null ? cluster === null : mayHaveStoppedNode(member);
     if (isSilent && (isMigration || mayBeDown)) unreached.push({ replica, host });
-    const own = isMigration ? hold : passedOnBy(clusterId);
     const isAtRisk = isMigration || isSilent || (isOpen && isInTransition(record?.phase ?? null));
-    if (!isMigration && cluster?.run === 'running')
-      signals.set(clusterId, subject === clusterId ? hold : passedOnBy(subject));
+    if (!isMigration && cluster?.run === 'running') signals.add(clusterId);
     else if (member?.run === 'running') {
-      if (isAtRisk && (isMigration || !isSilent || mayBeDown)) signals.set(memberId, own);
-    } else if (isOpen && isAtRisk) pauses.push(...pauseOf(placed, own));
+      if (isAtRisk && (isMigration || !isSilent || mayBeDown)) signals.add(memberId);
+    } else if (isOpen && isAtRisk) pauses.push(...pauseOf(placed, hold));
   });
-  await pLimit(askedAtOnce).map([...signals], ([to, sent]) =>
-    messenger.signal(to, { id, hold: sent }),
-  );
+  await pLimit(askedAtOnce).map([...signals], (to) => messenger.signal(to, { id, hold }));
   const obeyed = pauses.length === 0 ? [] : await messenger.pauseOnMachines(pauses);
   unreached.push(...pauses.filter((_, n) => obeyed[n] !== true));
   return { isInEffect: isMigration && obeyed[0] === true, unreached };
@@ -107,10 +102,18 @@ export function mayHaveStoppedNode({
   return !hasEnded && (!isPhase(phase) || isInTransition(phase));
 }
 
-function pauseOf({ replica, host, record }: PlacedRecord, hold: KeptHold): MachinePause[] {
+function pauseOf({ replica, host, record }: PlacedRecord, hold: Hold): MachinePause[] {
   if (record == null) return [];
   const { lease, holds = [], input } = record;
   // The machine has no throttle until a workflow has sent one.
   const { bytesPerSecond = input?.policy.bytesPerSecond ?? null } = record;
-  return [{ replica, host, lease, holds: withHold(holds, shownHold(hold)), bytesPerSecond }];
+  return [
+    {
+      replica,
+      host,
+      lease,
+      holds: [hold, ...holds.filter((one) => one.id !== hold.id)],
+      bytesPerSecond,
+    },
+  ];
 }

@@ -5,13 +5,14 @@
 import pLimit from 'p-limit';
 
 import type { PlacedReplica, Recalled } from '../../activities/contract.ts';
+import { standingFor, standingOf, within } from '../../core/decisions/ledger.ts';
 import { clusterWorkflowId, parseReplica, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import type { Account, DescribedWorkflow, RunAnswers } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationOf, type Answers, type Situation } from '../../core/situation/situation.ts';
 import { outermost, parentOf, type InterruptedRun } from './find-interrupted.ts';
 import type { RunSources } from './run-sources.ts';
-import { belongsTo, ownKeptHolds, recordedFacts, shownHold, storedFacts } from './source-facts.ts';
+import { belongsTo, recordedFacts, storedFacts } from './source-facts.ts';
 
 export interface RunningRun {
   readonly workflowId: string;
@@ -97,11 +98,14 @@ function addInterrupted(runs: Runs, { answers, recalled }: InterruptedRun): void
 }
 
 function addStored(runs: Runs, subject: string, answer: Recalled | null): void {
-  const { parts = [], keptParts = [] } = answer?.details ?? {};
-  add(runs, { subject, stored: storedFacts(answer), kept: ownKeptHolds(answer) });
-  for (const part of keptParts.filter(({ holds }) => holds.length > 0))
-    add(runs, { subject: part.subject, kept: part.holds.map(shownHold) });
-  addReported(runs, parts);
+  const { decisions = [] } = answer ?? {};
+  add(runs, { subject, stored: storedFacts(answer, subject), kept: decisions });
+  for (const { subject: part, kind } of standingFor(within(decisions, subject), subject)) {
+    const abandon = standingOf(decisions, 'abandoned', part);
+    if (kind === 'skipped' || kind === 'rolled-back' || (part === subject && answer?.past))
+      continue;
+    addReported(runs, [{ subject: part, ...(abandon && { abandon }) }]);
+  }
 }
 
 async function readStored(

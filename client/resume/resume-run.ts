@@ -1,4 +1,5 @@
 /** Carries out a resume in each of its forms, and says what it has done (OPS-16). */
+import { idsOf } from '../../core/decisions/decision.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { rolloutIdOf } from '../../core/ids.ts';
 import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
@@ -12,7 +13,7 @@ import {
   type StandingHold,
 } from '../../core/situation/situation.ts';
 import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.ts';
-import type { Accepted } from '../../workflows/messages.ts';
+import type { Accepted, Lifting } from '../../workflows/messages.ts';
 import type { RunSubject } from '../run-names.ts';
 import { lastAccounts, requireNamed } from './abandoned-run.ts';
 import { findInterrupted, outermost, type InterruptedRun } from './find-interrupted.ts';
@@ -30,10 +31,19 @@ export interface ResumeRequest extends ResumeForm {
 
 export interface Continuer {
   readonly sources: RunSources;
-  /** Starts the run's workflow. @returns false if somebody else has just done so */
-  start(run: InterruptedRun): Promise<boolean>;
+  /** The caller, whose own pause a plain resume lifts. */
+  readonly by: string;
+  /**
+   * Starts the run's workflow, which ends the decisions with these ids.
+   * @returns false if somebody else has just done so
+   */
+  start(run: InterruptedRun, lift: readonly string[]): Promise<boolean>;
   /** Sends `continuePart` to a running rollout. */
-  continuePart(rollout: { workflowId: string; id: string }, part: string): Promise<unknown>;
+  continuePart(
+    rollout: { workflowId: string; id: string },
+    part: string,
+    lift: readonly string[],
+  ): Promise<unknown>;
 }
 
 /**
@@ -58,10 +68,10 @@ export async function continueRun(
   const { runs } = await readAnswers(sources, found, { isWhole: true, accounts });
   const situation = situationOf({ subject: run.workflowId, runs });
   const parent = run.parent !== null && 'running' in run.parent ? run.parent.running : null;
-  const { next, hold } = interruptionIn(situation, run.cause);
+  const { next } = interruptionIn(situation, run.cause);
   const undoes = abandonsToUndo(situation).length > 0;
-  if (!undoes && (lift !== undefined || (parent !== null && !ifInterrupted))) {
-    const required = lift ? 'it must be running' : 'it continues through its rollout';
+  if (!undoes && lift !== undefined) {
+    const required = 'it must be running';
     const is = parent === null ? 'it is interrupted' : `${subjectText(parent)} is running`;
     const actual = `${is}, so run "${next}"`;
     throw fail('rollout.illegal-action', { action: 'resume', subject: text, required, actual });
@@ -73,18 +83,22 @@ export async function continueRun(
   if (reason !== null && !mayUndoAbandon)
     throw fail('auth.revival', { subject: text, reason, actual: 'operate' });
   requireNamed(situation, lift ?? []);
+  const isOwn = (one: StandingHold): boolean =>
+    one.kind === 'paused' && one.subject === workflowId && one.by === continuer.by;
+  const own = ifInterrupted || lift !== undefined ? [] : situation.holds.filter(isOwn);
+  const ends = idsOf([...abandonsToUndo(situation), ...own]);
   if (parent !== null) {
     const rollout = { workflowId: parent, id: (run.placed && rolloutIdOf(run.id)) ?? run.id };
-    await continuer.continuePart(rollout, run.workflowId.split('/').at(-1) ?? '');
-  } else if (!(await continuer.start(run))) return unchanged;
-  const isUndone = (one: StandingHold): boolean =>
-    one.kind === 'abandoned' && !isAbove(one.subject, run.workflowId);
+    await continuer.continuePart(rollout, run.workflowId.split('/').at(-1) ?? '', ends);
+  } else if (!(await continuer.start(run, ends))) return unchanged;
+  const left = situation.holds.filter((one) => !ends.includes(one.id));
+  const { hold } = interruptionIn({ ...situation, holds: left }, run.cause);
   return {
     fresh: true,
     paused: hold !== null,
     [idName]: found.id,
     continued: { name: subjectText(run.workflowId), hold },
-    resumed: resumed('continued', situation, isUndone),
+    resumed: resumed('continued', situation, ends),
   };
 }
 
@@ -96,8 +110,13 @@ export async function continueRun(
 export async function resumeRunning(
   sources: RunSources,
   subject: RunSubject,
-  { ifInterrupted = false, lift }: ResumeForm,
-  send: (form: ResumeForm) => Promise<Accepted>,
+  {
+    ifInterrupted = false,
+    lift,
+    mayUndoAbandon = true,
+    by,
+  }: ResumeRequest & { readonly by: string },
+  send: (form: Lifting) => Promise<Accepted>,
 ): Promise<Accepted> {
   const { workflowId, idName } = subject;
   const needless = (): Promise<Accepted | null> => ifNeedless(sources, subject, lift);
@@ -105,7 +124,10 @@ export async function resumeRunning(
   if (unchanged !== null) return unchanged;
   // Even a run that has begun in the meantime must keep its holds.
   const form = ifInterrupted ? { lift: [] } : { ...(lift && { lift }) };
-  const { accounts, ...accepted } = await send(form).catch(async (error: unknown) => {
+  const { accounts, ...accepted } = await send({
+    ...form,
+    ...(!mayUndoAbandon && { mayNotUndo: true }),
+  }).catch(async (error: unknown) => {
     const answer = hasCode(error, 'run.held') ? await needless() : null;
     if (answer === null) throw error;
     return answer;
@@ -115,16 +137,10 @@ export async function resumeRunning(
   const run = { workflowId, id: accepted[idName] ?? '', accounts };
   const before = await readSituation(sources, run).catch(() => null);
   if (before === null) return accepted;
-  const isReached = (name: string): boolean =>
-    before.runs.every(
-      (one) =>
-        one.cause === null ||
-        (one.subject !== name && !isAbove(one.subject, name)) ||
-        isAbove(one.subject, workflowId),
-    );
-  const isLifted = ({ subject: name, kind, id }: StandingHold): boolean =>
-    !isAbove(name, workflowId) && kind !== 'abandoned' && (lift?.includes(id) ?? isReached(name));
-  return { ...accepted, resumed: resumed('resumed', before, isLifted) };
+  const own = before.holds.filter(
+    (one) => one.kind === 'paused' && one.subject === workflowId && one.by === by,
+  );
+  return { ...accepted, resumed: resumed('resumed', before, form.lift ?? idsOf(own)) };
 }
 
 /** The answer to a request that has nothing to do; otherwise null. @throws `run.held` */
@@ -159,16 +175,27 @@ async function ifNeedless(
     const actual = `${standingText(other, workflowId)}, which "${command}" would lift`;
     throw fail('run.held', { subject: text, actual });
   }
-  const isLifted = lift.length > 0 && !isHeld;
+  const undoes = situation.decided?.some(({ id: name }) => lift.includes(name)) === true;
+  const isLifted = lift.length > 0 && !isHeld && !undoes;
   // Only the workflow can tell that a hold is gone.
   return isLifted && accounts?.[0]?.holds !== undefined ? answer : null;
 }
 
 function resumed(
   did: Resumed['did'],
-  { holds, down, unchecked, store }: Situation,
-  isLifted: (hold: StandingHold) => boolean = () => false,
+  { holds, decided = [], down, unchecked, store }: Situation,
+  ends: readonly string[] = [],
 ): Resumed {
-  const standing = holds.filter((hold) => !isLifted(hold));
-  return { did, lifted: holds.filter(isLifted), holds: standing, down, unchecked, store };
+  const isEnded = ({ id }: { readonly id: string }): boolean => ends.includes(id);
+  const [undone, left] = [decided.filter(isEnded), decided.filter((one) => !isEnded(one))];
+  return {
+    did,
+    lifted: holds.filter(isEnded),
+    holds: holds.filter((one) => !isEnded(one)),
+    ...(undone.length > 0 && { undone }),
+    ...(left.length > 0 && { decided: left }),
+    down,
+    unchecked,
+    store,
+  };
 }

@@ -1,36 +1,27 @@
 /** Converts the answers of the store and the agents, of any release, for core/situation/. Pure. */
 import type { Recalled } from '../../activities/contract.ts';
-import { rolloutIdOf } from '../../core/ids.ts';
-import { authored, type Hold, type KeptHold } from '../../core/migration/holds.ts';
+import { holdOf, unknownAbandon } from '../../core/decisions/decision.ts';
+import { standingOf } from '../../core/decisions/ledger.ts';
+import { replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import { notesIn } from '../../core/migration/machine-notes.ts';
 import { isInTransition, isNodeDown, isStartPhase } from '../../core/phases.ts';
 import type { Account, RunAnswers } from '../../core/situation/answers.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
 
-export function storedFacts(answer: Recalled | null): RunAnswers['stored'] {
+export function storedFacts(answer: Recalled | null, subject: string): RunAnswers['stored'] {
   if (answer === null) return 'silent';
   if (answer.past === null) return null;
-  const { hold, holds = hold ? [hold] : [], abandonedBy: by, abandon } = answer.past;
+  const unknown = answer.past.isAbandoned ? unknownAbandon(subject) : undefined;
   return {
     ...answer.past,
-    holds,
-    abandon: abandon ?? (by === null ? undefined : { by, reason: '' }),
+    abandon: standingOf(answer.decisions, 'abandoned', subject) ?? unknown,
     isRestored: answer.details?.isRestored !== false,
   };
 }
 
-export function ownKeptHolds(answer: Recalled | null): Hold[] {
-  return (answer?.keptHolds ?? []).map(shownHold);
-}
-
-/** As the workflow will have it, so that its id stays the same. */
-export function shownHold(kept: KeptHold): Hold {
-  return { kind: kept.kind, ...authored(kept, kept.atMs) };
-}
-
 /** @param id of the migration, or of its rollout */
 export function recordedFacts(
-  { record, hasProcess, isSilent }: PlacedRecord,
+  { replica, record, hasProcess, isSilent }: PlacedRecord,
   id: string,
 ): RunAnswers['record'] {
   if (record === undefined) return 'silent';
@@ -47,7 +38,7 @@ export function recordedFacts(
     isDown: hasProcess === false || isUnstarted || (isNodeDown(mode, phase) && !serves),
     ...(isSilent && { isSilent }),
     ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),
-    ...(holds && { holds }),
+    ...(holds && { holds: holds.map((hold) => holdOf(hold, replicaWorkflowId(replica))) }),
     ...(startedMs !== undefined && { startedMs }),
   };
 }

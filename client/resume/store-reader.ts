@@ -1,7 +1,7 @@
 /** Kept apart from its interface, so that other clients do not load the store. */
-import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
+import { keepHold, storeDecisions } from '../../control/runs/stored-decisions.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { StoreReader } from '../temporal/temporal-sources.ts';
 
@@ -10,5 +10,6 @@ export function storeReader(store: ControlStore): StoreReader {
     recall: (request) => recallRun(store, request),
     openRollouts: () => openRollouts(store),
     keepHold: (request) => keepHold(store, request),
+    keepDecisions: (run, decisions) => storeDecisions(store, run, decisions),
   };
 }

@@ -1,4 +1,5 @@
 /** The result of a scheduled run that Temporal has deleted, from the control store. */
+import { standingOf } from '../../core/decisions/ledger.ts';
 import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
 import type { RunSources } from '../resume/run-sources.ts';
 import type { ScheduleRun, ScheduleRunResult } from './schedule-run.ts';
@@ -9,8 +10,9 @@ export async function storedResult(
   { schedule, scheduledAt, fleet }: ScheduleRun & { readonly fleet: string },
 ): Promise<ScheduleRunResult | null> {
   const rolloutId = scheduledRolloutId(new Date(scheduledAt));
-  const request = { subject: fleetWorkflowId(fleet), id: rolloutId, withDetails: true };
-  const { past, kept, details } = (await sources.recall(request)) ?? {};
+  const subject = fleetWorkflowId(fleet);
+  const request = { subject, id: rolloutId, withDetails: true };
+  const { past, decisions = [], details } = (await sources.recall(request)) ?? {};
   if (past?.outcome === undefined || past.firstStartedBy !== `schedule ${schedule}`) return null;
   const {
     total = 0,
@@ -25,7 +27,9 @@ export async function storedResult(
     rolloutId,
     outcome: past.outcome as ScheduleRunResult['outcome'],
     counts: { total, begun, moving: open, soaking: 0, failed: 0, finalized, rolledBack, skipped },
-    reason: (past.abandon ?? (kept?.kind === 'fleet' ? kept.rollback : null))?.reason ?? null,
+    reason:
+      (standingOf(decisions, 'abandoned', subject) ?? standingOf(decisions, 'rolled-back', subject))
+        ?.reason ?? null,
     ...(details?.totals && { totals: details.totals }),
   };
 }

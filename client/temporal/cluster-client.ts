@@ -398,7 +398,7 @@ export class ClusterClient {
     const subject = clusterSubject(cluster);
     return (
       (await this.#interruptions.resume(subject, options)) ??
-      resumeRunning(this.#interruptions.sources, subject, options, (form) =>
+      resumeRunning(this.#interruptions.sources, subject, { ...options, by: this.#calls.identity }, (form) =>
         this.#update(cluster, 'resume', {
           options,
           extra: { ...form },

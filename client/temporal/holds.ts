@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isGrpcServiceError, NamespaceNotFoundError, ServiceError } from '@temporalio/client';
 
 import { clusterWorkflowId, runIdOf } from '../../core/ids.ts';
-import type { Hold } from '../../core/migration/holds.ts';
+import type { Hold } from '../../core/decisions/decision.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { confirmHold, type Confirmer } from '../resume/confirm-hold.ts';
 import { holdRun, holdWithoutTemporal, isUntaken } from '../resume/hold-run.ts';

@@ -4,6 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 
 import type { PlacedReplica } from '../../control/runs/recall-run.ts';
+import { liftOf } from '../../core/decisions/decision.ts';
+import { holdsOf } from '../../core/decisions/ledger.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import { freezesBefore } from '../../core/migration/freezes.ts';
@@ -20,7 +22,7 @@ import { readSituation } from '../resume/read-situation.ts';
 import { continueRun, type ResumeRequest } from '../resume/resume-run.ts';
 import type { Revival } from '../resume/rollout-revival.ts';
 import { askingOnce } from '../resume/run-sources.ts';
-import { needsSituation, ownKeptHolds } from '../resume/source-facts.ts';
+import { needsSituation } from '../resume/source-facts.ts';
 import type { RunSubject } from '../run-names.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import { TemporalSources } from './temporal-sources.ts';
@@ -34,7 +36,7 @@ import {
 
 export interface ResumeOptions extends OperationOptions, ResumeRequest {}
 
-type Resume = Required<Pick<Resuming, 'resume'>>;
+type Resume = Required<Pick<Resuming, 'resume' | 'decisions'>>;
 
 /** The report of a run that Temporal does not have. */
 export type LostReport = RunReport<never> & { readonly id: string };
@@ -135,8 +137,8 @@ export class Interruptions {
   async #keptHolds(subject: string, id: string): Promise<Pick<RunReport<never>, 'situation'>> {
     // Without the store in this process, the question would wait for the same worker.
     const answer = await this.#store?.recall({ subject, id, onlyHolds: true }).catch(() => null);
-    const kept = ownKeptHolds(answer ?? null);
-    if (kept.length === 0) return {};
+    const { decisions: kept = [] } = answer ?? {};
+    if (holdsOf(kept, subject).length === 0) return {};
     const workflow = { run: 'running', outcome: null, startedMs: 0 } as const;
     return { situation: situationOf({ subject, runs: [{ subject, workflow, kept }] }) };
   }
@@ -152,18 +154,30 @@ export class Interruptions {
     startMigration?: (run: InterruptedRun, resume: Resume) => Promise<{ readonly fresh: boolean }>,
   ): Promise<Accepted | null> {
     const resume = { operationId: options.operationId ?? randomUUID(), by: this.#calls.identity };
-    const start = async (run: InterruptedRun): Promise<boolean> => {
+    const start = async (run: InterruptedRun, lift: readonly string[]): Promise<boolean> => {
       options.signal?.throwIfAborted();
-      if (run.placed === undefined) return this.#startRollout(run, { resume });
-      return (await startMigration?.(run, { resume }))?.fresh !== false;
+      const given = {
+        resume: { ...resume, lift },
+        decisions: liftOf(run.workflowId, lift, resume),
+      };
+      if (run.placed === undefined) return this.#startRollout(run, given);
+      return (await startMigration?.(run, given))?.fresh !== false;
     };
-    const continuePart = (rollout: { workflowId: string; id: string }, part: string) => {
+    const continuePart = (
+      rollout: { workflowId: string; id: string },
+      part: string,
+      lift: readonly string[],
+    ) => {
       const text = subjectText(rollout.workflowId);
       const notRunning = async () => fail('run.interrupted', { subject: text, state: 'closed' });
-      const update = { name: 'continuePart', options, extra: { part }, notRunning };
+      const update = { name: 'continuePart', options, extra: { part, lift }, notRunning };
       return this.#calls.update({ ...rollout, text }, { ...update, decides: { kind: 'resume' } });
     };
-    return continueRun({ sources: this.sources, start, continuePart }, subject, options);
+    return continueRun(
+      { sources: this.sources, by: resume.by, start, continuePart },
+      subject,
+      options,
+    );
   }
 
   async #startRollout(run: InterruptedRun, resume: Resume): Promise<boolean> {

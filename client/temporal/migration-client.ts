@@ -86,7 +86,7 @@ export class MigrationClient implements Migrations {
    */
   async resumeFromRecord(
     replica: ReplicaName,
-    options: { readonly host?: string } = {},
+    options: { readonly host?: string } & Pick<StartOptions, 'lift'> = {},
   ): Promise<StartedMigration> {
     const workflowId = replicaWorkflowId(replica);
     const run = await this.#calls.describe(workflowId);
@@ -97,7 +97,7 @@ export class MigrationClient implements Migrations {
       const reason = `the last workflow of ${replicaText(replica)} does not answer, so name its machine with "host"`;
       throw fail('usage.invalid', { reason });
     }
-    return this.start(await recordedInput(this.#client, host, replica), { isFromRecord: true });
+    return this.start(await recordedInput(this.#client, host, replica), { isFromRecord: true, lift: options.lift });
   }
 
   /**
@@ -216,7 +216,7 @@ export class MigrationClient implements Migrations {
     );
     return (
       continued ??
-      resumeRunning(this.#interruptions.sources, subject, options, (form) =>
+      resumeRunning(this.#interruptions.sources, subject, { ...options, by: this.#calls.identity }, (form) =>
         this.#update(replica, 'resume', options, { ...form }),
       )
     );

@@ -1,6 +1,8 @@
 /** Starts a migration's workflow: for a request, from a machine's record, or for a resume. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 
+import { liftOf } from '../../core/decisions/decision.ts';
+import { merged } from '../../core/decisions/ledger.ts';
 import { assert, fail } from '../../core/errors.ts';
 import { controlTaskQueue, replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { migrationDifference } from '../../core/migration/input-difference.ts';
@@ -29,8 +31,8 @@ import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.
 import { isStoreless } from './recent-pollers.ts';
 import { runResult } from './run-result.ts';
 import { SearchAttributes } from './search-attributes.ts';
-import { runState, type ClientOptions, type WorkflowCalls } from './workflow-calls.ts';
 import type { TemporalSources } from './temporal-sources.ts';
+import { runState, type ClientOptions, type WorkflowCalls } from './workflow-calls.ts';
 
 export interface StartOptions {
   /** The reason for an immediate rollback, which the run decides before it does anything else. */
@@ -40,6 +42,8 @@ export interface StartOptions {
    * order and gets none, because the machine could have written any input.
    */
   readonly isFromRecord?: boolean;
+  /** The id of the abandon that the start undoes. */
+  readonly lift?: readonly string[] | undefined;
 }
 
 /** How a resume starts a workflow. It passes earlier orders on, and signs no start. */
@@ -68,7 +72,7 @@ export class MigrationStarter {
   async start(
     request: MigrationRequest,
     options: StartOptions,
-    { resume, earlier }: Continuing = {},
+    { resume, earlier, decisions: lifts }: Continuing = {},
   ): Promise<StartedMigration> {
     const { input, chosen, gates } = await this.parse(request);
     const workflowId = replicaWorkflowId(input.replica);
@@ -94,11 +98,13 @@ export class MigrationStarter {
         const recalled = isNamed
           ? await this.#sources.recall({ subject: workflowId, id: migrationId })
           : null;
-        if (request.migrationId !== undefined && !options.isFromRecord && resume === undefined) {
+        const { lift = [] } = options;
+        if (request.migrationId !== undefined && resume === undefined) {
           const isStored = recalled?.past != null;
-          await requireNotAbandoned(this.#sources, { workflowId, id: migrationId, isStored });
+          await requireNotAbandoned(this.#sources, { workflowId, id: migrationId, isStored, lift });
         }
-        const heldBy = recalled?.past?.hold;
+        const own = liftOf(workflowId, lift, { by: this.#calls.identity });
+        const decisions = merged(recalled?.decisions, lifts, own);
         const isContinued =
           options.isFromRecord === true || resume !== undefined || recalled?.past?.endedMs === null;
         if (!isContinued && rollback === null)
@@ -130,7 +136,7 @@ export class MigrationStarter {
               site,
               ...(options.isFromRecord === true && { resumedBy: this.#calls.identity }),
               ...(rollback && { rollback }),
-              ...(heldBy && { heldBy }),
+              ...(decisions.length > 0 && { decisions }),
               ...(resume && { resume, resumedBy: resume.by }),
               ...(earlier?.signed === undefined ? signed : earlier),
             },

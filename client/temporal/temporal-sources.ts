@@ -12,14 +12,15 @@ import type {
   RecallRequest,
 } from '../../activities/contract.ts';
 import { describeWorkflow, payloadValue } from '../../activities/control/describe-workflow.ts';
+import type { RunName } from '../../control/runs/kept-run-table.ts';
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { SentHold } from '../../workflows/messages.ts';
 import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
-import { goneParts } from '../resume/report-gone-parts.ts';
-import { unnoticedMs } from '../resume/report-gone-parts.ts';
+import { goneParts, unnoticedMs } from '../resume/report-gone-parts.ts';
 import type { LatestRun, RunSources } from '../resume/run-sources.ts';
 import { idIn } from '../run-names.ts';
 import { hasControlWorker, hasStore } from './recent-pollers.ts';
@@ -36,6 +37,7 @@ export interface StoreReader {
   recall(request: RecallRequest): Promise<Recalled>;
   openRollouts(): Promise<OpenRollouts>;
   keepHold?(request: KeepRequest): Promise<KeepAnswer>;
+  keepDecisions?(run: RunName, decisions: Ledger): Promise<void>;
 }
 
 /** Resolves to null if this machine has no store that the caller may open. */

@@ -147,12 +147,14 @@ export class WorkflowCalls {
   readonly client: Client;
   readonly identity: string;
   readonly signer: OrderSigner | null;
+  readonly #store: ClientOptions['runs'];
 
   constructor(options: ClientOptions) {
     const { client, identity = ownIdentity() } = options;
     const keyDir = keyDirOf(options);
     this.client = client;
     this.identity = identity;
+    this.#store = options.runs;
     this.signer = keyDir === undefined ? null : new OrderSigner({ keyDir, by: identity });
   }
 
@@ -361,7 +363,10 @@ export class WorkflowCalls {
             updateId: operationId,
           });
         });
-        return { ...accepted, ...(idName && id !== null && { [idName]: id }) };
+        const { unstored = [], ...answer } = accepted;
+        if (unstored.length > 0 && id !== null)
+          await this.#store?.keepDecisions?.({ subject: workflowId, id }, unstored).catch(() => {});
+        return { ...answer, ...(idName && id !== null && { [idName]: id }) };
       } catch (error) {
         // The run has ended, or has continued as new.
         if (error instanceof WorkflowNotFoundError) closedRunId = run.runId;

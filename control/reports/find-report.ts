@@ -23,7 +23,7 @@ export async function findReport(
   const unfinished = (run: string): Error =>
     fail('report.unfinished', { id: run, subject: subjectText(subject) });
   // A run that was abandoned and then continued still has its first report.
-  const isOpen = past?.endedMs === null && past.abandonedBy === null;
+  const isOpen = past?.endedMs === null && !past.isAbandoned;
   if (isOpen && (report === null || report.outcome === 'abandoned')) throw unfinished(past.id);
   const [kind, fleet = ''] = subject.split('/');
   const unbegun = kind === 'fleet' ? await origins.unbegun({ fleet, id: asked }) : null;

@@ -30,7 +30,7 @@ export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
     const lines = await store.audit.latestOfEach({ subjects, actions: pastActions });
     for (const [i, subject] of subjects.entries()) {
       const [past] = runPasts(lines[i] ?? []);
-      if (past?.endedMs === null && past.abandonedBy === null) ids.set(subject, past.id);
+      if (past?.endedMs === null && !past.isAbandoned) ids.set(subject, past.id);
     }
   }
   const fleets: OpenFleet[] = [];

@@ -1,15 +1,16 @@
 /** Reads what the control store knows of a run, for a workflow or a client that continues it. */
+import type { Decision } from '../../core/decisions/decision.ts';
+import { concerning, merged, type Ledger } from '../../core/decisions/ledger.ts';
 import { hasCode } from '../../core/errors.ts';
 import {
   clusterWorkflowId,
   fleetWorkflowId,
   parseReplica,
+  runIdOf,
   type ReplicaName,
 } from '../../core/ids.ts';
 import type { RunFreeze } from '../../core/migration/freezes.ts';
-import { authored, unknownAuthor, withHold, type KeptHold } from '../../core/migration/holds.ts';
 import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
-import type { Account } from '../../core/situation/answers.ts';
 import type { KeptCluster, KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ReportTotals } from '../../schemas/http/report.ts';
@@ -20,16 +21,9 @@ import { freezesOf, type FreezeScope } from '../freezes/freeze-coverage.ts';
 import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
 import { ClusterTree } from '../signing/membership.ts';
 import type { ControlStore } from '../store/control-store.ts';
-import {
-  fleetHoldsToTake,
-  hasKeptAny,
-  holdsToTake,
-  keepActions,
-  readKeptHolds,
-  runOfLine,
-} from './kept-holds.ts';
 import type { RunName } from './kept-run-table.ts';
 import { machineIn, pastActions, policyIn, runPasts, type RunPast } from './run-past.ts';
+import { readDecisions, readSkips } from './stored-decisions.ts';
 
 export interface RecallRequest {
   readonly subject: string;
@@ -39,9 +33,9 @@ export interface RecallRequest {
   readonly input?: ClusterRollout | undefined;
   /** Adds {@link Recalled.details}, which a workflow does not need. */
   readonly withDetails?: boolean | undefined;
-  /** The workflow id of a cluster's fleet, whose kept holds apply to it too. */
+  /** The workflow id of a cluster's fleet, whose decisions apply to it too. */
   readonly fleet?: string | null | undefined;
-  /** Only {@link Recalled.keptHolds} is wanted. */
+  /** Only {@link Recalled.decisions} is wanted. */
   readonly onlyHolds?: boolean | undefined;
   /** With `onlyHolds`, adds {@link Recalled.freezes}. */
   readonly freezesOf?: FreezeScope | undefined;
@@ -66,11 +60,9 @@ export interface Recalled {
     readonly members: ClusterRollout['members'];
     /** The fleet has recorded the cluster's end, or has skipped it. */
     readonly hasResult: boolean;
-    /** A kept hold of the fleet may have been passed on to the cluster's members. */
-    readonly wasHeld?: boolean;
   } | null;
-  /** The kept holds that the run's workflow has to take. */
-  readonly keptHolds?: readonly KeptHold[];
+  /** About the run, its parents and a cluster's members. With details, also a fleet's parts. */
+  readonly decisions: Ledger;
   /** The standing and the coming freezes of the request's clusters. Absent if there are none. */
   readonly freezes?: readonly RunFreeze[];
   /** The store's clock, by which freezes begin and end. Only with `freezesOf`, from 0.16.0. */
@@ -81,10 +73,6 @@ export interface Recalled {
 export interface RunDetails {
   /** The store was restored since the run's start, so it may have lost decisions. */
   readonly isRestored: boolean;
-  /** The last accounts of the run's parts. */
-  readonly parts?: readonly Account[];
-  /** The pauses that the store keeps for the run's parts. */
-  readonly keptParts?: readonly { readonly subject: string; readonly holds: readonly KeptHold[] }[];
   /** The replicas that the run may have stopped, the likely ones first. */
   readonly replicas: readonly PlacedReplica[];
   /** How many of a fleet's clusters have each outcome, are `open`, and are in the `total`. */
@@ -106,11 +94,11 @@ export const mostRecalledReplicas = 300;
 export async function recallRun(store: ControlStore, request: RecallRequest): Promise<Recalled> {
   const { subject, input, withDetails } = request;
   if (request.onlyHolds === true) {
-    const keptHolds = await keptHoldsOf(store, { ...request, id: request.id ?? '' });
+    const decisions = await decisionsOf(store, { ...request, id: request.id ?? '' });
     const freezes = request.freezesOf && (await freezesOf(store, request.freezesOf));
     const unread = { past: null, kept: null, version: 0, difference: null, fleet: null };
     const clock = freezes && { nowMs: await store.freezes.now() };
-    return { ...unread, keptHolds, ...(freezes?.length && { freezes }), ...clock };
+    return { ...unread, decisions, ...(freezes?.length && { freezes }), ...clock };
   }
   const past = await pastOf(store, request);
   const id = request.id ?? past?.id ?? '';
@@ -118,6 +106,8 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
   const [kind, name = ''] = subject.split('/');
   const inFleet = kind === 'cluster' ? await fleetOf(store, name, id) : null;
   const stored = [kept?.kind === 'cluster' ? kept.input : null, inFleet?.pinned];
+  const known = { subject, id, past, kept };
+  const { open = [], ...details } = withDetails === true ? await detailsOf(store, known) : {};
   return {
     past,
     kept,
@@ -127,42 +117,47 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
       name: inFleet.name,
       members: inFleet.pinned.members,
       hasResult: inFleet.hasResult,
-      wasHeld: await hasKeptAny(store, { subject: fleetWorkflowId(inFleet.name), id }),
     },
-    keptHolds: await keptHoldsOf(store, { ...request, id }),
-    ...(withDetails === true && {
-      details: await detailsOf(store, { subject, id, past, kept, version }),
-    }),
+    decisions: await decisionsOf(store, { ...request, id }, open),
+    ...('replicas' in details && { details }),
   };
 }
 
-async function keptHoldsOf(
+/** @param open the clusters of a fleet whose decisions are wanted too */
+async function decisionsOf(
   store: ControlStore,
-  { subject, id, fleet, onlyHolds }: RunName & Pick<RecallRequest, 'fleet' | 'onlyHolds'>,
-): Promise<KeptHold[]> {
-  const own = await holdsToTake(store, { subject, id });
-  const passedOn =
-    fleet == null ? [] : await fleetHoldsToTake(store, { subject, id }, fleet, onlyHolds);
-  if (fleet == null || passedOn.length === 0) return own;
-  const clusters = [subject.slice('cluster/'.length)];
-  const asked = { fleet: fleet.slice('fleet/'.length), rolloutId: id, clusters };
-  const isSkipped = (await store.rollouts.results(asked)).length > 0;
-  return isSkipped ? own : [...own, ...passedOn];
+  { subject, id, fleet: given }: RunName & Pick<RecallRequest, 'fleet'>,
+  open: readonly string[] = [],
+): Promise<Ledger> {
+  const runId = runIdOf({ subject, id });
+  if (subject.startsWith('fleet/'))
+    return merged(
+      await readDecisions(store, runId, [subject, ...open]),
+      await readSkips(store, id),
+    );
+  const [kind, name = ''] = subject.split('/');
+  const cluster = clusterWorkflowId(name);
+  const { run = null } = (await store.runs.get({ subject: cluster, id: runId })) ?? {};
+  // A client names a member's run by the id of its rollout.
+  if (kind === 'replica' && runId === id && run === null)
+    return readDecisions(store, runId, [subject]);
+  const fleet = given === undefined && run?.kind === 'cluster' ? run.coordinator : given;
+  const all = await readDecisions(store, runId, fleet == null ? [cluster] : [cluster, fleet]);
+  const ledger = kind === 'replica' ? concerning(all, subject) : all;
+  const isFleets = (one: Decision): boolean => one.subject === fleet && one.kind !== 'lifted';
+  if (fleet == null || !ledger.some(isFleets)) return ledger;
+  // A cluster that its fleet has skipped no longer follows that fleet.
+  const asked = { fleet: fleet.slice('fleet/'.length), rolloutId: runId, clusters: [name] };
+  const hasLeft = (await store.rollouts.results(asked)).length > 0;
+  return hasLeft ? ledger.filter((one) => !isFleets(one)) : ledger;
 }
 
-/** Its holds include the kept ones that no workflow has taken yet. */
 async function pastOf(
   store: ControlStore,
   { subject, id }: Pick<RecallRequest, 'subject' | 'id'>,
 ): Promise<RunPast | null> {
   const pasts = runPasts(await store.audit.latest({ subject, actions: pastActions }));
-  const past = pasts.find((one) => one.id === (id ?? one.id)) ?? null;
-  if (past === null || past.endedMs !== null) return past;
-  const holds = (await readKeptHolds(store, { subject, id: past.id }))
-    .filter(({ isTaken }) => !isTaken)
-    .map(({ hold }) => ({ kind: hold.kind, ...authored(hold, hold.atMs) }))
-    .reduce(withHold, past.holds ?? []);
-  return { ...past, holds, hold: holds[0] ?? null };
+  return pasts.find((one) => one.id === (id ?? one.id)) ?? null;
 }
 
 /**
@@ -193,9 +188,9 @@ async function fleetOf(store: ControlStore, cluster: string, rolloutId: string) 
   return null;
 }
 
-type Known = RunName & Pick<Recalled, 'past' | 'kept' | 'version'>;
+type Known = RunName & Pick<Recalled, 'past' | 'kept'>;
 
-async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails> {
+async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails & OwnDetails> {
   const { subject, past } = known;
   const after = past?.startSeq ?? 0;
   const restores = await store.audit.page({
@@ -206,32 +201,13 @@ async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails>
   });
   const [kind] = subject.split('/');
   const of = kind === 'fleet' ? ofFleet : kind === 'cluster' ? ofCluster : ofReplica;
-  const details = await of(store, known);
-  const keptParts = kind === 'replica' ? [] : await keptPartsOf(store, known);
-  return { isRestored: restores.length > 0, keptParts, ...details };
+  return { isRestored: restores.length > 0, ...(await of(store, known)) };
 }
 
-async function keptPartsOf(
-  store: ControlStore,
-  { subject, id, past }: Known,
-): Promise<NonNullable<RunDetails['keptParts']>> {
-  const below = subject.startsWith('cluster/') && {
-    subject: subject.replace('cluster', 'replica'),
-  };
-  const request = { ...below, action: keepActions.paused, after: past?.startSeq ?? 0 };
-  const lines = await store.audit.page({ ...request, limit: mostRecalledReplicas });
-  const held = lines.filter(
-    (line) => runOfLine(line).id === id && !line.subject.startsWith('fleet/'),
-  );
-  const parts = [];
-  for (const part of new Set(held.map((line) => line.subject))) {
-    const standing = await readKeptHolds(store, { subject: part, id });
-    parts.push({ subject: part, holds: standing.map(({ hold }) => hold) });
-  }
-  return parts;
+interface OwnDetails extends Pick<RunDetails, 'replicas' | 'counts' | 'totals' | 'pinned'> {
+  /** The workflow ids of a fleet's clusters that have begun and not ended. */
+  readonly open?: readonly string[];
 }
-
-type OwnDetails = Pick<RunDetails, 'parts' | 'replicas' | 'counts' | 'totals' | 'pinned'>;
 
 async function ofReplica(store: ControlStore, { subject, past }: Known): Promise<OwnDetails> {
   const replica = parseReplica(subject.slice('replica/'.length));
@@ -245,15 +221,11 @@ async function ofReplica(store: ControlStore, { subject, past }: Known): Promise
     ...(past === null ? [] : [past.host ?? machineIn(past) ?? []].flat()),
     ...members.filter(({ member }) => member === replica.member).map(({ host }) => host),
   ]);
-  return { parts: [], replicas: [...hosts].map((host) => ({ replica, host })) };
+  return { replicas: [...hosts].map((host) => ({ replica, host })) };
 }
 
-async function ofCluster(store: ControlStore, known: Known): Promise<OwnDetails> {
-  const { past, kept, version } = known;
-  if (kept?.kind !== 'cluster') return { parts: [], replicas: [] };
-  const accounts = await accountsOf(store, past, [{ ...kept, storedMs: version }]);
-  const parts = accounts.filter(({ subject }) => subject !== known.subject);
-  return { parts, replicas: replicasOf(kept) };
+async function ofCluster(_store: ControlStore, { kept }: Known): Promise<OwnDetails> {
+  return { replicas: kept?.kind === 'cluster' ? replicasOf(kept) : [] };
 }
 
 async function ofFleet(
@@ -263,12 +235,12 @@ async function ofFleet(
   const fleet = subject.slice('fleet/'.length);
   const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
   const info = snapshot === null ? null : await store.snapshots.info(snapshot).catch(unlessUnknown);
-  if (snapshot === null || info === null) return { parts: [], replicas: [] };
+  if (snapshot === null || info === null) return { replicas: [] };
   const { policy, requestedBy } = info;
   const clusters = await pinnedClusters(store, snapshot);
   const { root } = new ClusterTree(clusters.map((one) => ({ ...one, policy })));
-  const begun = (await store.runs.withId(rolloutId)).flatMap(({ run, version }) =>
-    run?.kind === 'cluster' && run.coordinator === subject ? { ...run, storedMs: version } : [],
+  const begun = (await store.runs.withId(rolloutId)).flatMap(({ run }) =>
+    run?.kind === 'cluster' && run.coordinator === subject ? run : [],
   );
   const names = clusters.map(({ cluster }) => cluster);
   const results = await store.rollouts.results({ fleet, rolloutId, clusters: names });
@@ -282,51 +254,10 @@ async function ofFleet(
   return {
     counts,
     totals: reports.find(({ id }) => id === rolloutId)?.totals,
-    parts: await accountsOf(store, past, open),
+    open: open.map(({ input }) => clusterWorkflowId(input.cluster)),
     replicas: open.flatMap(replicasOf).slice(0, mostRecalledReplicas),
     pinned: { snapshot, policy, requestedBy, root },
   };
-}
-
-/** What the clusters have stored, and the abandons that the API has accepted for members since. */
-async function accountsOf(
-  store: ControlStore,
-  past: RunPast | null,
-  clusters: readonly (KeptCluster & { readonly storedMs: number })[],
-): Promise<Account[]> {
-  // The log is indexed by subject. Without one, `orphans` would scan it for each cluster.
-  const [only] = clusters.length === 1 ? clusters : [];
-  const below = only && { subject: `replica/${only.input.cluster}` };
-  const request = {
-    ...below,
-    action: 'migration.abandon',
-    after: past?.startSeq ?? 0,
-    limit: 1000,
-  };
-  const lines = (await store.audit.page(request)).filter(({ outcome }) => outcome === 'done');
-  const accounts: Account[] = [];
-  for (const one of clusters) {
-    accounts.push(...(one.accounts ?? (await accountsBefore13(store, one))));
-    for (const { subject, at, by, reason } of lines) {
-      if (subject.startsWith(`replica/${one.input.cluster}/`) && Date.parse(at) > one.storedMs)
-        accounts.push({ subject, abandon: authored({ by, reason }, Date.parse(at)) });
-    }
-  }
-  return accounts
-    .toSorted((a, b) => Number(!a.abandon) - Number(!b.abandon))
-    .slice(0, mostRecalledReplicas);
-}
-
-/** 0.12.0 stored only whether anything was abandoned. */
-async function accountsBefore13(store: ControlStore, stored: KeptCluster): Promise<Account[]> {
-  const { cluster, rolloutId: id } = stored.input;
-  const subject = clusterWorkflowId(cluster);
-  const { holds = [], abandon } = (await pastOf(store, { subject, id })) ?? {};
-  const member = { subject: `replica/${cluster}/<member>`, abandon: unknownAuthor };
-  return [
-    ...(holds.length > 0 || abandon ? [{ subject, holds, abandon }] : []),
-    ...(stored.hasAbandon && !abandon ? [member] : []),
-  ];
 }
 
 function replicasOf({ input: { cluster, members }, skipped }: KeptCluster): PlacedReplica[] {

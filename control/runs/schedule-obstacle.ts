@@ -1,11 +1,12 @@
 /** Finds what the control store has against a schedule's next run (OPS-13, OPS-21). */
-import { fleetWorkflowId } from '../../core/ids.ts';
+import type { Hold } from '../../core/decisions/decision.ts';
 import { hasCode } from '../../core/errors.ts';
+import { fleetWorkflowId } from '../../core/ids.ts';
 import { standingAt, type Freeze } from '../../core/migration/freezes.ts';
-import { isInherited, type Hold } from '../../core/migration/holds.ts';
 import { freezesOf } from '../freezes/freeze-coverage.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { recallRun } from './recall-run.ts';
+import { firstHold } from './stored-decisions.ts';
 
 export type ScheduleObstacle =
   /** A freeze covers every cluster of the schedule. */
@@ -30,14 +31,9 @@ export async function scheduleObstacle(
 /** A rollout with another id would know nothing of these holds. */
 async function heldRollout(store: ControlStore, subject: string): Promise<ScheduleObstacle | null> {
   const { past } = await recallRun(store, { subject });
-  if (past === null || past.endedMs !== null || past.abandonedBy !== null) return null;
+  if (past === null || past.endedMs !== null || past.isAbandoned) return null;
   const rolloutId = past.id;
-  if (past.hold !== null) return { rolloutId, subject, hold: past.hold };
-  const { details } = await recallRun(store, { subject, id: rolloutId, withDetails: true });
-  const [held] = [...(details?.parts ?? []), ...(details?.keptParts ?? [])].flatMap((part) =>
-    (part.holds ?? [])
-      .filter((hold) => !isInherited(hold))
-      .map((hold) => ({ rolloutId, subject: part.subject, hold })),
-  );
-  return held ?? null;
+  const { decisions } = await recallRun(store, { subject, id: rolloutId, withDetails: true });
+  const hold = firstHold(decisions, subject);
+  return hold === undefined ? null : { rolloutId, subject: hold.subject, hold };
 }

@@ -4,17 +4,18 @@ import type { PostgresConfig } from '../../schemas/control-config.ts';
 import type { AuditTable } from '../audit/audit-table.ts';
 import type { StoreCopies } from '../backup/store-copies.ts';
 import type { FreezeTable } from '../freezes/freeze-table.ts';
+import type { HealthTable } from '../health/health-table.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
 import type { OriginTable } from '../reports/origin-table.ts';
 import type { ReportTable } from '../reports/report-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
+import { DecisionTable } from '../runs/decision-table.ts';
 import type { KeptRunTable } from '../runs/kept-run-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { ScheduleTable } from './schedule-table.ts';
 import type { TokenTable } from './token-table.ts';
-import type { HealthTable } from '../health/health-table.ts';
 
 /** The store's table groups. Each call of their methods is one message. */
 export interface Tables {
@@ -26,6 +27,7 @@ export interface Tables {
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
   readonly runs: KeptRunTable;
+  readonly decisions: DecisionTable;
   readonly reports: ReportTable;
   readonly origins: OriginTable;
   readonly freezes: FreezeTable;
@@ -43,6 +45,7 @@ export const tableNames = [
   'notices',
   'rollouts',
   'runs',
+  'decisions',
   'reports',
   'origins',
   'freezes',

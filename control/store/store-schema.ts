@@ -117,6 +117,12 @@ const versions = (auditRules: string): readonly string[] => [
   ALTER TABLE run_report ADD COLUMN parent TEXT;
   ALTER TABLE notice ADD COLUMN run_id TEXT;
   ALTER TABLE notice ADD COLUMN is_end INTEGER;
+  CREATE TABLE decision(
+    run_id TEXT NOT NULL, id TEXT NOT NULL, content TEXT NOT NULL, queued INTEGER NOT NULL,
+    PRIMARY KEY(run_id, id)
+  ) STRICT, WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS decision_queued ON decision(queued) WHERE queued = 1;
+  CREATE TABLE converted_run(subject TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
   `,
 ];
 
@@ -140,6 +146,8 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   applied_cluster: ['cluster'],
   schedule_run: ['schedule', 'run_id'],
   start_reason: ['subject', 'run_id'],
+  decision: ['run_id', 'id'],
+  converted_run: ['subject'],
 };
 
 export const sqliteMigrations = versions(`

@@ -1,11 +1,12 @@
 /** The store's thread. It exists because the database's calls block. */
 import { parentPort, workerData } from 'node:worker_threads';
 
-import { assert, fail, QuorumshiftError, messageOf } from '../../core/errors.ts';
+import { assert, fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { postgresPlace } from '../../schemas/control-config.ts';
 import { AuditTable } from '../audit/audit-table.ts';
 import { StoreCopies } from '../backup/store-copies.ts';
 import { FreezeTable } from '../freezes/freeze-table.ts';
+import { HealthTable } from '../health/health-table.ts';
 import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
@@ -14,6 +15,7 @@ import { OriginTable } from '../reports/origin-table.ts';
 import { ReportTable } from '../reports/report-table.ts';
 import { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
+import { DecisionTable } from '../runs/decision-table.ts';
 import { KeptRunTable } from '../runs/kept-run-table.ts';
 import { ControlTables } from './control-tables.ts';
 import { OperationTable } from './operation-table.ts';
@@ -30,7 +32,6 @@ import type {
 } from './store-messages.ts';
 import { currentVersion } from './store-schema.ts';
 import { TokenTable } from './token-table.ts';
-import { HealthTable } from '../health/health-table.ts';
 
 class StoreThread {
   readonly #data: StoreThreadData;
@@ -86,6 +87,7 @@ class StoreThread {
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
         runs: new KeptRunTable(database),
+        decisions: new DecisionTable(database),
         reports: new ReportTable(database),
         origins: new OriginTable(database),
         freezes: new FreezeTable(database),

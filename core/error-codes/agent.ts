@@ -50,6 +50,12 @@ export const agentErrors = {
     remedy:
       'Start a control worker ("quorumshift control" or "quorumshift dev"). Then check the status, because the request may have arrived. To hold a node back without a worker, run "quorumshift pause --local <replica>" on its machine.',
   },
+  'hold.too-many': {
+    ...refused,
+    message: 'Cannot hold {subject} once more, because {actual}',
+    remedy:
+      'Nothing was changed. Its status names the holds that stand. Lift those that are outdated, or use "quorumshift freeze create".',
+  },
   'hold.kept': {
     ...refused,
     exitCode: exitCodes.holdKept,

@@ -1,8 +1,8 @@
 /** A freeze keeps new work from starting in the clusters that it covers (OPS-21). Pure. */
+import { authoredText } from '../decisions/decision.ts';
 import { labelsText, type Labels } from '../roles.ts';
 import { fieldDifferences, type FieldDifference } from '../text/field-differences.ts';
 import { zonedText } from '../text/zoned-time.ts';
-import { holdText } from './holds.ts';
 
 export interface Freeze {
   readonly id: string;
@@ -102,7 +102,7 @@ export function zonedFreezeText(freeze: RunFreeze, zone: string): string {
   const from = fromMs === null ? '' : ` from ${zonedMomentText(fromMs, zone)}`;
   const until = untilMs === null ? 'without an end' : `until ${zonedMomentText(untilMs, zone)}`;
   const what = `${scopeText(freeze)}${from} ${until} (freeze ${id})`;
-  return holdText({ kind: 'has frozen', by, reason }, what);
+  return authoredText({ by, reason }, `has frozen ${what}`);
 }
 
 /** How a new freeze differs from a stored one. All starts in the past are the same. */

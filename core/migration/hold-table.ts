@@ -2,6 +2,7 @@
  * What each kind of hold does to each action (OPS-25). Workflows, plans, statuses and the page ask
  * this table, and the manual's table is tested against it. Pure.
  */
+import type { Hold } from '../decisions/decision.ts';
 
 /** The actions that a hold may delay, in the manual's words. */
 export const heldActions = {
@@ -83,6 +84,12 @@ export const holdRules = {
 } as const satisfies Record<string, HoldRule>;
 
 export type HoldKind = keyof typeof holdRules;
+
+/** The column of a pause or a stop. */
+export function holdKindOf({ kind, subject }: Pick<Hold, 'kind' | 'subject'>): HoldKind {
+  if (subject.startsWith('replica/')) return 'member-pause';
+  return kind === 'stopped' ? 'stop' : 'pause';
+}
 
 export function holdsBack(hold: HoldKind, action: HeldAction): boolean {
   return holdRules[hold].delays.includes(action);

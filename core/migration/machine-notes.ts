@@ -1,5 +1,5 @@
 /** What only a replica's machine knows of its migration, and how every status says it. Pure. */
-import type { Authored } from './holds.ts';
+import type { Authored } from '../decisions/decision.ts';
 
 /** A pause that was given on the machine, and is lifted only there (OPS-19). */
 export interface LocalPause extends Authored {

@@ -1,9 +1,17 @@
 /** What Temporal, the store and the agents answer about one run, and what that means. Pure. */
-import { unknownAuthor, type Authored, type Hold } from '../migration/holds.ts';
+import {
+  unknownAbandon,
+  type Decision,
+  type Hold,
+  type StandingKind,
+} from '../decisions/decision.ts';
+import type { Ledger } from '../decisions/ledger.ts';
 import type { MachineNotes } from '../migration/machine-notes.ts';
 import type { RunState } from '../temporal/run-state.ts';
 
 export const interruptionCauses = ['terminated', 'abandoned', 'failed', 'lost'] as const;
+
+type Abandon = Decision<'abandoned'>;
 
 export type Cause = (typeof interruptionCauses)[number];
 
@@ -16,9 +24,13 @@ export interface Account {
   readonly subject: string;
   /** The rollout that it reports to. */
   readonly parent?: string;
-  /** Its pauses and stops. Absent if unknown, in which case other sources must be asked. */
+  /** The holds that delay it, also those of its parents. Absent if unknown, in which case other sources must be asked. */
   readonly holds?: readonly Hold[];
-  readonly abandon?: Authored | undefined;
+  readonly abandon?: Abandon | undefined;
+  /** The rollbacks and skips of the run and its parts that people have requested. */
+  readonly decided?: readonly Decision<StandingKind>[];
+  /** The id of a person's rollback that has ended it. Its parent takes the resume that names that. */
+  readonly staysBack?: string;
   /** Its parent tries it again only at an operator's request. */
   readonly hasFailed?: true;
   /** When the first of its workflows began. */
@@ -42,8 +54,8 @@ export interface RunAnswers {
   readonly reported?: Account | undefined;
   /** Null if the store does not know the run. */
   readonly stored?: StoredFacts | null | 'silent' | undefined;
-  /** The holds that the store keeps for it, because no workflow took them. */
-  readonly kept?: readonly Hold[] | undefined;
+  /** The store's ledger for it, which may have records about its parents and parts too. */
+  readonly kept?: Ledger | undefined;
   /** For a migration, the facts from the record on its machine. */
   readonly record?: RecordedFacts | 'silent' | undefined;
 }
@@ -55,7 +67,7 @@ export interface DescribedWorkflow {
   readonly startedMs: number;
 }
 
-export interface StoredFacts extends Pick<Account, 'holds' | 'abandon'> {
+export interface StoredFacts extends Pick<Account, 'abandon'> {
   /** The last start of a workflow for the run. */
   readonly startedMs: number;
   readonly firstStartedMs?: number;
@@ -93,7 +105,7 @@ export function isRunning({ workflow, reported }: RunAnswers): boolean {
 }
 
 /** The abandon that continuing this run would undo. */
-export function abandonOf(run: RunAnswers): Authored | undefined {
+export function abandonOf(run: RunAnswers): Abandon | undefined {
   const { workflow, own, reported } = run;
   const found = own?.abandon ?? answered(run.stored)?.abandon ?? reported?.abandon;
   // An abandon from before the workflow's start was undone by it. A later one is still being
@@ -101,7 +113,7 @@ export function abandonOf(run: RunAnswers): Authored | undefined {
   if (workflow?.run === 'running')
     return (found?.atMs ?? 0) >= workflow.startedMs ? found : undefined;
   if (!isUnfinished(run)) return undefined;
-  return found ?? (workflow?.outcome === 'abandoned' ? unknownAuthor : undefined);
+  return found ?? (workflow?.outcome === 'abandoned' ? unknownAbandon(run.subject) : undefined);
 }
 
 function isUnfinished(run: RunAnswers): boolean {

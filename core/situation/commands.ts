@@ -2,7 +2,7 @@
 
 /**
  * Restricts a resume to continuing an interrupted run, or to lifting holds. With neither field, the
- * resume does whichever applies.
+ * resume continues the run, and lifts only its caller's own pause of it.
  */
 export interface ResumeForm {
   /** Only continues an interrupted run. A running one stays as it is. */

@@ -2,6 +2,7 @@
  * Chooses the resume that a run needs, and the role for it. Each function is one case of
  * docs/operate/resume.md. Pure.
  */
+import { idsOf } from '../decisions/decision.ts';
 import { answered } from './answers.ts';
 import { resumeCommand, type ResumeForm } from './commands.ts';
 import type { Run } from './run-tree.ts';
@@ -12,6 +13,8 @@ export interface NextResume extends ResumeForm {
   /** Why it needs the role `approve`; null if `operate` is enough (AUTH-1). */
   readonly approval: string | null;
 }
+
+export const undoesRollbackText = 'a person has rolled that back';
 
 /** A resume, and the run that it is sent to. */
 interface Resume extends ResumeForm {
@@ -24,7 +27,9 @@ export function nextResume(run: Run): NextResume | null {
   if (found === null) return null;
   const { run: target, ...form } = found;
   const { subject } = target;
-  return { subject, ...form, command: resumeCommand(subject, form), approval: whyApproval(target) };
+  const undoes = target.parts.some((part) => form.lift?.includes(staysBack(part) ?? ''));
+  const approval = undoes ? undoesRollbackText : whyApproval(target);
+  return { subject, ...form, command: resumeCommand(subject, form), approval };
 }
 
 /** Whether an interrupted run gets a new workflow from its running parent, without a request. */
@@ -53,10 +58,10 @@ function toContinue(run: Run): Resume | null {
 /** A request takes this many ids. */
 const mostIds = 20;
 
-/** A resume names the abandon that it undoes: that of the run, or else those of its parts. */
+/** A resume names every abandon that it undoes: that of the run, and those of its parts. */
 function abandonIds({ abandon, parts }: Run): string[] {
-  const abandons = abandon === null ? parts.flatMap((part) => part.abandon ?? []) : [abandon];
-  return [...new Set(abandons.map(({ id }) => id))].toSorted().slice(0, mostIds);
+  const ofParts = idsOf(parts.flatMap((part) => part.abandon ?? [])).toSorted();
+  return [...new Set([...(abandon ? [abandon.id] : []), ...ofParts])].slice(0, mostIds);
 }
 
 /**
@@ -76,7 +81,7 @@ function outermostInterrupted(run: Run): Run {
 
 /** A pause or a stop is lifted where it was requested, and the outermost one first. */
 function toLift(run: Run): Resume | null {
-  const target = outermostHeld(run) ?? parentWithLeftoverPause(run);
+  const target = outermostHeld(run);
   if (target === null) return null;
   // Only a workflow can lift a hold, so an interrupted run continues first.
   if (!target.isRunning) return resumeFor(target);
@@ -88,19 +93,26 @@ function outermostHeld(run: Run): Run | null {
   return above ?? (run.holds.length > 0 ? run : null);
 }
 
-/** A parent that is no longer paused, but has not taken back the pause that it passed on. */
-function parentWithLeftoverPause({ isPaused, steeredBy: parent }: Run): Run | null {
-  if (!isPaused || parent === null) return null;
-  return parent.isPaused ? parentWithLeftoverPause(parent) : parent;
-}
-
-/** Chooses an interrupted part first, then a failed part that is not held, then a held part. */
+/** Chooses an interrupted part first, then a failed one, a held one, and a rolled-back member. */
 function resumeForPart(run: Run): Resume | null {
   const stuck = run.parts.find((part) => part.cause !== null && !continuesByItself(part));
   if (stuck !== undefined) return hasFailedSibling(stuck) ? { run, lift: [] } : resumeFor(stuck);
   const held = run.parts.filter(({ holds }) => holds.length > 0);
-  if (held[0] === undefined) return null;
-  return hasFailureBesides(run, held) ? { run, lift: [] } : resumeFor(held[0]);
+  const back = run.parts.filter((part) => part.subject.startsWith('replica/') && staysBack(part));
+  if (held.length + back.length === 0) return null;
+  if (hasFailureBesides(run, [...held, ...back])) return { run, lift: [] };
+  return held[0] === undefined ? toUndoRollback(back) : resumeFor(held[0]);
+}
+
+function staysBack({ answers }: Run): string | undefined {
+  return answers.reported?.staysBack;
+}
+
+/** A member's migration has ended with its rollback, so its cluster takes the request. */
+function toUndoRollback([member]: readonly Run[]): Resume | null {
+  const [cluster, id] = [member?.parents.at(-1), member && staysBack(member)];
+  if (id === undefined || cluster?.subject.startsWith('cluster/') !== true) return null;
+  return resumeFor(cluster) ?? { run: cluster, lift: [id] };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The runs of one rollout as a tree: a fleet, its clusters, and their members. Pure. */
-import { holdId, isInherited, type Authored, type Hold } from '../migration/holds.ts';
+import { isPlaceholder, type Authored, type Decision, type Hold } from '../decisions/decision.ts';
+import { holdsOf, merged, type Ledger } from '../decisions/ledger.ts';
 import {
   abandonOf,
   answered,
@@ -31,33 +32,26 @@ export interface Run {
   readonly abandon: StandingHold | null;
   /** The pauses and stops that were requested for this run itself. */
   readonly holds: readonly StandingHold[];
-  /** It is paused or stopped, if only by a pause that its parent has passed on. */
-  readonly isPaused: boolean;
 }
 
 const levels: readonly string[] = ['fleet', 'cluster', 'replica'];
-
-/** Whether the second of two runs of one rollout is a part of the first. */
-export function isAbove(parent: string, part: string): boolean {
-  if (parent.startsWith('fleet/')) return part !== parent;
-  return parent.startsWith('cluster/') && part.startsWith(`replica/${parent.slice(8)}/`);
-}
 
 /** Builds the tree in one pass, and returns the run with this subject. */
 export function treeOf(subject: string, given: readonly RunAnswers[]): Run {
   const isListed = given.some((one) => one.subject === subject);
   const all = isListed ? given : [...given, { subject }];
+  const stored = merged(...all.map(({ kept }) => kept));
   const runs = new Map<string, Run>();
   let fleet: Run | undefined;
   for (const answers of all.toSorted(inOrder)) {
     const [kind, name] = answers.subject.split('/');
     const cluster = kind === 'replica' ? runs.get(`cluster/${name}`) : undefined;
-    const run = runOf(answers, cluster ?? fleet);
+    const run = runOf(answers, cluster ?? fleet, stored);
     for (const parent of run.parents) parent.parts.push(run);
     if (kind === 'fleet') fleet = run;
     if (!runs.has(run.subject)) runs.set(run.subject, run);
   }
-  return runs.get(subject) ?? runOf({ subject }, undefined);
+  return runs.get(subject) ?? runOf({ subject }, undefined, []);
 }
 
 /** The sources answer in any order, which must not change a situation. */
@@ -69,16 +63,24 @@ function levelOf({ subject }: RunAnswers): number {
   return levels.indexOf(subject.slice(0, subject.indexOf('/')));
 }
 
-function runOf(answers: RunAnswers, parent: Run | undefined): Run {
+function runOf(answers: RunAnswers, parent: Run | undefined, stored: Ledger): Run {
   const { subject } = answers;
   const steeredBy = parent !== undefined && steers(parent, answers) ? parent : null;
-  const standing = (hold: Omit<StandingHold, 'subject' | 'id'>): StandingHold => ({
-    ...hold,
+  const standing = ({
+    id,
+    kind,
+    by,
+    reason,
+    atMs,
+  }: Decision<StandingHold['kind']>): StandingHold => ({
+    id,
+    kind,
     subject,
-    id: holdId(hold),
+    by,
+    reason,
+    ...(atMs !== undefined && { atMs }),
   });
   const abandon = abandonOf(answers);
-  const holds = knownHolds(answers);
   return {
     subject,
     answers,
@@ -87,10 +89,10 @@ function runOf(answers: RunAnswers, parent: Run | undefined): Run {
     parents: parent === undefined ? [] : [...parent.parents, parent],
     parts: [],
     steeredBy,
-    abandon: abandon === undefined ? null : standing({ ...abandon, kind: 'abandoned' }),
-    // A pause that a rollout has passed on counts as the run's own once that rollout is gone.
-    holds: holds.filter((hold) => !isInherited(hold) || steeredBy === null).map(standing),
-    isPaused: holds.length > 0,
+    abandon: abandon === undefined ? null : standing(abandon),
+    holds: knownHolds(answers, stored)
+      .filter((hold) => hold.subject === subject || !isShownAbove(hold, steeredBy))
+      .map(standing),
   };
 }
 
@@ -99,23 +101,18 @@ function steers(parent: Run, part: RunAnswers): boolean {
   return parent.isRunning || (parent.cause !== null && !isLeftBy(parent.cause, part));
 }
 
-function knownHolds(run: RunAnswers): readonly Hold[] {
-  const hasEnded = !isRunning(run) && causeOf(run) === null;
-  if (hasEnded) return [];
-  if (run.own?.holds !== undefined) return run.own.holds;
-  const known = holdsWithoutWorkflow(run);
-  const isKnown = ({ kind, by }: Hold): boolean =>
-    known.some((one) => one.kind === kind && one.by === by);
-  return [...(run.kept ?? []).filter((hold) => !isKnown(hold)), ...known];
+/** A rollout's hold counts as its part's own once no rollout that has it steers that part. */
+function isShownAbove(hold: Hold, parent: Run | null): boolean {
+  if (parent === null) return false;
+  const isShown = isPlaceholder(hold) || parent.holds.some(({ id }) => id === hold.id);
+  return isShown || isShownAbove(hold, parent.steeredBy);
 }
 
-/** The holds of a run whose own workflow has not answered, from the best source that has. */
-function holdsWithoutWorkflow({ workflow, reported, record, stored }: RunAnswers): readonly Hold[] {
-  const isOnlyReported = workflow === undefined;
-  if (isOnlyReported && reported?.holds !== undefined) return reported.holds;
-  const onMachine = answered(record)?.holds;
-  const inStore = answered(stored)?.holds;
-  if (onMachine === undefined) return inStore ?? reported?.holds ?? [];
-  // A single migration comes back with a pause that either its machine or the store has.
-  return onMachine.length > 0 ? onMachine : (inStore ?? []);
+function knownHolds(run: RunAnswers, stored: Ledger): readonly Hold[] {
+  const { subject, own, record, reported } = run;
+  const hasEnded = !isRunning(run) && causeOf(run) === null;
+  if (hasEnded) return [];
+  // A parent's last report may be older than what the machine has.
+  const copy = answered(record)?.holds ?? reported?.holds;
+  return own?.holds ?? holdsOf(merged(stored, copy), subject);
 }

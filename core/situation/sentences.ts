@@ -1,8 +1,8 @@
 /** A situation in words, the same for every interface and for notifications. Pure. */
-import { holdText } from '../migration/holds.ts';
+import { decisionText, idsOf, type Decision } from '../decisions/decision.ts';
 import { noteTexts } from '../migration/machine-notes.ts';
 import type { Cause } from './answers.ts';
-import { subjectText } from './commands.ts';
+import { resumeCommand, subjectText } from './commands.ts';
 import type { Resumed, Situation, StandingHold } from './situation.ts';
 
 const causeTexts: Readonly<Record<Cause, string>> = {
@@ -36,8 +36,8 @@ export function minuteText(atMs: number): string {
 }
 
 /** Such as `ann paused cluster kv: repairing the disk (2027-01-02 03:04 UTC)`. */
-export function standingText(hold: StandingHold, reader = ''): string {
-  const text = holdText(hold, hold.subject === reader ? 'it' : subjectText(hold.subject));
+export function standingText(hold: Omit<Decision, 'id'>, reader = ''): string {
+  const text = decisionText(hold, hold.subject === reader ? 'it' : subjectText(hold.subject));
   return hold.atMs === undefined ? text : `${text} (${minuteText(hold.atMs)})`;
 }
 
@@ -64,7 +64,7 @@ export function automaticText({ subject, action }: Situation['automatic'][number
 
 /** One clause for each fact. An abandon comes first, because a resume would undo it. */
 export function situationTexts(situation: Situation): string[] {
-  const { subject, runs, holds, machines = [], automatic, next } = situation;
+  const { subject, runs, holds, decided = [], machines = [], automatic, next } = situation;
   const { cause = null } = runs.find((one) => one.subject === subject) ?? {};
   const said = (isAbandon: boolean): string[] =>
     holds
@@ -81,6 +81,7 @@ export function situationTexts(situation: Situation): string[] {
       : [causeTexts[cause]]),
     ...(cause === null && names.length > 0 ? [`no workflow runs for ${listText(names)}`] : []),
     ...said(false),
+    ...decided.slice(-shownNames).map((one) => standingText(one, subject)),
     ...machines.slice(0, shownNames).flatMap((one) => noteTexts(subjectText(one.subject), one)),
     ...storeText(situation),
     ...automatic.slice(0, shownNames).map(automaticText),
@@ -88,20 +89,33 @@ export function situationTexts(situation: Situation): string[] {
   ];
 }
 
+/** One command for each run that is held, the outermost first. */
+function liftCommands(holds: readonly StandingHold[]): string[] {
+  return [...new Set(holds.map(({ subject }) => subject))].map((run) =>
+    resumeCommand(run, { lift: idsOf(holds.filter(({ subject }) => subject === run)) }),
+  );
+}
+
 /** @param head says that the request was accepted, or what it has continued */
 export function resumedTexts(resumed: Resumed, head: string): string[] {
-  const { did, lifted, holds } = resumed;
+  const { did, lifted, holds, undone = [], decided = [] } = resumed;
+  const undoable = decided.filter(({ command }) => command !== undefined);
+  const commands = [...liftCommands(holds), ...undoable.map(({ command }) => command)];
   // A part of a held rollout stays interrupted until that hold is lifted.
   const nothing = `changed nothing${holds.length === 0 ? ', because that was done already' : ''}`;
   return [
     did === 'nothing' ? nothing : head,
-    ...(did === 'resumed' && lifted.length === 0
+    ...(did === 'resumed' && lifted.length + holds.length + undone.length === 0
       ? ['it retries what failed; no pause was lifted']
       : []),
     ...lifted.map(
       (one) => `${one.kind === 'abandoned' ? 'undone' : 'lifted'}: ${standingText(one)}`,
     ),
-    ...holds.map((one) => `still ${one.kind}: ${standingText(one)}`),
+    ...undone.map((one) => `undone: ${standingText(one)}`),
+    ...[...holds, ...undoable].map(
+      (one) => `still ${one.kind.replace('-', ' ')}: ${standingText(one)}`,
+    ),
+    ...commands.slice(0, shownNames).map((command) => `ask its author before you run "${command}"`),
     ...nodeTexts(resumed),
     ...storeText(resumed),
   ];

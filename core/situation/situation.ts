@@ -2,11 +2,13 @@
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
  * to `resume`, the API's check of the role and the notifications take it from here. Pure.
  */
+import { isHold, type Decision, type StandingKind } from '../decisions/decision.ts';
+import { isAbove, merged, standingFor } from '../decisions/ledger.ts';
 import type { MachineNotes } from '../migration/machine-notes.ts';
 import { answered, type Account, type Cause, type RunAnswers } from './answers.ts';
-import { subjectText } from './commands.ts';
+import { resumeCommand, subjectText } from './commands.ts';
 import { continuesByItself, nextResume, whyApproval, type NextResume } from './next-resume.ts';
-import { isAbove, treeOf, type Run, type StandingHold } from './run-tree.ts';
+import { treeOf, type Run, type StandingHold } from './run-tree.ts';
 
 export { isAbove, type NextResume, type StandingHold };
 
@@ -15,6 +17,11 @@ export interface Answers {
   readonly subject: string;
   /** That run, and those of one rollout that are above, below or beside it. */
   readonly runs: readonly RunAnswers[];
+}
+
+export interface Decided extends Decision<StandingKind> {
+  /** The resume that undoes it. Absent while none can. */
+  readonly command?: string;
 }
 
 export interface Situation {
@@ -34,6 +41,8 @@ export interface Situation {
   readonly store: 'silent' | 'restored' | null;
   /** Abandons come first, and then the holds from the fleet downwards. */
   readonly holds: readonly StandingHold[];
+  /** The rollbacks and skips that people have requested. Absent if there are none. */
+  readonly decided?: readonly Decided[];
   /** The local pauses and the failed rescues that the machines report. */
   readonly machines?: readonly (MachineNotes & { readonly subject: string })[];
   /** The actions that happen without an operator, and the automatic starts that were given up. */
@@ -48,9 +57,13 @@ export interface Situation {
 }
 
 /** What a resume has done, and what still stands. */
-export interface Resumed extends Pick<Situation, 'holds' | 'down' | 'unchecked' | 'store'> {
+export interface Resumed extends Pick<
+  Situation,
+  'holds' | 'decided' | 'down' | 'unchecked' | 'store'
+> {
   readonly did: 'continued' | 'resumed' | 'nothing';
   readonly lifted: readonly StandingHold[];
+  readonly undone?: readonly Decided[];
 }
 
 export function situationOf({ subject, runs }: Answers): Situation {
@@ -58,6 +71,7 @@ export function situationOf({ subject, runs }: Answers): Situation {
   const withParts = [run, ...run.parts];
   const fromTop = [...run.parents, ...withParts];
   const machines = withParts.flatMap(notesOf);
+  const decided = decidedOf(subject, fromTop);
   return {
     subject,
     runs: [run, ...run.parents, ...run.parts].flatMap(stateOf),
@@ -69,6 +83,7 @@ export function situationOf({ subject, runs }: Answers): Situation {
       ...fromTop.flatMap(({ abandon }) => abandon ?? []),
       ...fromTop.flatMap(({ holds }) => holds),
     ],
+    ...(decided.length > 0 && { decided }),
     ...(machines.length > 0 && { machines }),
     automatic: withParts.flatMap(automaticOf),
     next: nextResume(run),
@@ -86,6 +101,19 @@ export function ownSituation([own = { subject: '' }, ...parts]: readonly Account
   const { subject } = own;
   const reported = parts.map((one) => ({ subject: one.subject, reported: one }));
   return situationOf({ subject, runs: [{ subject, own }, ...reported] });
+}
+
+function decidedOf(subject: string, runs: readonly Run[]): Decided[] {
+  const copies = runs.flatMap(({ answers: { own, reported, kept } }) =>
+    own?.holds === undefined ? [reported?.decided, kept] : [own.decided],
+  );
+  return standingFor(merged(...copies), subject)
+    .filter((one) => !isHold(one) && one.kind !== 'abandoned')
+    .map((one) => {
+      const part = runs.find(({ answers }) => answers.reported?.staysBack === one.id);
+      const parent = part?.parents.at(-1)?.subject;
+      return parent ? { ...one, command: resumeCommand(parent, { lift: [one.id] }) } : one;
+    });
 }
 
 function nameOf({ subject }: Run): string {

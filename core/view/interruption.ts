@@ -1,8 +1,8 @@
 /** A report's `interruption`: the part of its situation that describes an interrupted run. */
-import type { Hold } from '../migration/holds.ts';
+import type { PlainHold } from '../decisions/decision.ts';
 import type { Cause } from '../situation/answers.ts';
 import { resumeCommand, subjectText } from '../situation/commands.ts';
-import { type Situation } from '../situation/situation.ts';
+import type { Situation } from '../situation/situation.ts';
 
 export { interruptionCauses } from '../situation/answers.ts';
 export { resumeCommand, subjectText };
@@ -13,7 +13,7 @@ export interface Interruption {
   readonly down: readonly string[];
   /** The replicas whose agents have not answered. Null if the replicas are unknown. */
   readonly unchecked: readonly string[] | null;
-  readonly hold: Hold | null;
+  readonly hold: PlainHold | null;
   readonly next: string;
 }
 

@@ -5,11 +5,11 @@
  * A view is a pure function of a report. It holds moments and no "time left", so it changes only
  * when the run does. If a report lacks an optional field, the view says less rather than guessing.
  */
+import { decisionText, type PlainHold } from '../decisions/decision.ts';
 import type { WithGates } from '../gates/gates.ts';
 import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { freezeText, type WithFreezes } from '../migration/freezes.ts';
-import { holdText, type Hold } from '../migration/holds.ts';
 import { sides } from '../migration/losses.ts';
 import type { Account } from '../situation/answers.ts';
 import { resumeCommand } from '../situation/commands.ts';
@@ -18,7 +18,7 @@ import { abandonsToUndo, type Situation } from '../situation/situation.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
-import { type Interruption } from './interruption.ts';
+import type { Interruption } from './interruption.ts';
 import { waitRuleOf } from './waits.ts';
 
 export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
@@ -68,8 +68,8 @@ export interface Attention extends Wait {
 export interface ReportedStatus extends WithEffect, WithGates {
   readonly waiting: Wait | null;
   readonly paused: boolean;
-  /** The pause of an earlier workflow. */
-  readonly heldBy?: Hold | undefined;
+  /** The first of its holds. */
+  readonly heldBy?: PlainHold | undefined;
   readonly accounts?: readonly Pick<Account, 'subject' | 'holds'>[] | undefined;
   readonly actions: readonly string[];
   readonly outcome: string | null;
@@ -200,7 +200,7 @@ export function waitOf({
   const own = paused && !isSaid ? pause : waiting;
   if (own?.kind !== 'paused' || heldBy === undefined) return own;
   const rest = own.reason.startsWith(pause.reason) ? own.reason.slice(pause.reason.length) : '';
-  return { ...own, reason: `${holdText(heldBy)}${rest}` };
+  return { ...own, reason: `${decisionText(heldBy)}${rest}` };
 }
 
 /** The headline of an open run. */

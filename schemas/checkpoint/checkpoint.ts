@@ -9,9 +9,9 @@
 import { z } from 'zod';
 
 import { clusterRolloutSchema, rolloutMemberSchema } from '../cluster-rollout.ts';
+import { abandonSchema, decisionSchema } from '../decision.ts';
 import { migrationInputSchema } from '../migration.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
-import { authoredSchema } from '../situation.ts';
 import { keptClusterSchema, keptFleetSchema, keptMigrationSchema } from './kept-run.ts';
 
 const names = z.array(z.string()).readonly();
@@ -46,8 +46,10 @@ const inFlightFields = {
   operationIds: names,
   /** The run has not read the control store yet, which may know more than this checkpoint. */
   needsStore: z.boolean(),
-  /** The request to end the workflow. A resume undoes it, so the store does not keep it here. */
-  abandon: authoredSchema.nullable(),
+  /** The workflow's ledger. The store keeps its own copy in a table. */
+  decisions: z.array(decisionSchema).readonly(),
+  /** The request to end the workflow. One that a parent has sent is in no ledger. */
+  abandon: abandonSchema.nullable(),
   /** Who has continued the run last; null if it has its first workflow. */
   resumedBy: z.string().nullable(),
 };
@@ -88,6 +90,8 @@ const migrationSchema = keptMigrationSchema.extend({
     roster: rosterSchema.exactOptional(),
     cancelledMs: z.number().exactOptional(),
     hasFinalizeGate: z.literal(true).exactOptional(),
+    /** The ids of the rollout's holds that do not delay this migration. */
+    passed: names.exactOptional(),
   }),
   rescue: z.object({ isDefault: z.boolean(), isRescued: z.boolean() }),
   lastSeen: journalMarkSchema.nullable(),

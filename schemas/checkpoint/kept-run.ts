@@ -9,21 +9,21 @@ import { lossNames } from '../../core/migration/losses.ts';
 import { standingNames } from '../../core/migration/overrides.ts';
 import { isPhase, type Phase } from '../../core/phases.ts';
 import { clusterRolloutSchema } from '../cluster-rollout.ts';
-import { gateFields, gateProgressSchema, migrationGatesSchema } from '../gates.ts';
+import { authoredSchema } from '../decision.ts';
+import { gateProgressSchema, migrationGatesSchema } from '../gates.ts';
 import { waitingSchema } from '../http/migration.ts';
 import { memberSizeSchema } from '../http/rollout.ts';
 import { effectSchema } from '../http/summary.ts';
 import { safeguardsSchema } from '../migration.ts';
-import { accountsSchema, holdSchema } from '../situation.ts';
 
 const decision = z.object({ by: z.string(), reason: z.string() });
+
+/** The ids of the holds that a rollback does not wait for, because it was requested under them. */
+const passes = z.array(z.string()).readonly().exactOptional();
 
 const termFields = {
   /** The version of the checkpoint's format. */
   checkpoint: z.literal(1),
-  /** The pauses and stops. A resume takes them from the audit log instead. */
-  holds: z.array(holdSchema).readonly().exactOptional(),
-  passedGates: gateFields.passedGates,
   /** The signed orders that the run carried. */
   signed: z.record(z.string(), z.string()).exactOptional(),
   site: z.object({
@@ -37,10 +37,6 @@ const termFields = {
 const commonFields = {
   ...termFields,
   bytesPerSecond: z.number().nullable(),
-  /** An unfinished rollback of everything. */
-  rollback: decision.nullable(),
-  /** How many pauses and stops the run has accepted. */
-  pauses: z.number().exactOptional(),
   /** By member or cluster, the failures that wait for an operator. */
   failed: z.record(z.string(), z.string()).exactOptional(),
 };
@@ -81,22 +77,27 @@ export const keptClusterSchema = z.object({
   isThrottledAlone: z.boolean(),
   /** It has a slot in its fleet, or has failed while a member may be out of service. */
   isMoving: z.boolean(),
-  /** The operators' pauses and abandons of the rollout and its members. Absent before 0.13.0. */
-  accounts: accountsSchema.exactOptional(),
+  /** An unfinished rollback of all members. */
+  rollback: decision.extend({ passes }).nullable(),
+  /** 0.13.0 to 0.16.0 have stored the members' abandons here. */
+  accounts: z
+    .array(
+      z.object({
+        subject: z.string(),
+        abandon: authoredSchema.optional(),
+      }),
+    )
+    .exactOptional(),
   /** By member and migration, the downtime of the attempts that were rolled back. */
   downtimes: z.record(z.string(), z.record(z.string(), z.number())).exactOptional(),
-  /** Before 0.13.0, this was stored instead of the accounts. */
-  hasAbandon: z.boolean(),
+  /** 0.12.0 has stored this instead of the accounts. */
+  hasAbandon: z.boolean().exactOptional(),
   /** Who has approved the cutovers of these members. */
   approvedBy: z.string().nullable(),
   skipped: z.array(z.object({ member: z.string(), givenUp: decision.nullable() })),
   members: z.record(z.string(), keptMemberSchema).exactOptional(),
   /** `unhealthy-node` was allowed for the next finalize. */
   mayBeUnhealthy: z.boolean().exactOptional(),
-  /** It has been paused, so a member's machine may still have that pause. */
-  wasHeld: z.boolean().exactOptional(),
-  /** The value of `pauses` when the rollback of everything was requested. */
-  rollbackPauses: z.number().exactOptional(),
   /** The wait after its members have failed their checks. */
   preflight: z.object({ reason: z.string(), remedy: z.string() }).exactOptional(),
   /** The last leadership transfer, and how often that leader has stepped down. */
@@ -125,7 +126,7 @@ export const keptClusterSchema = z.object({
       member: z.string(),
       migrationId: z.string(),
       next: z.enum(['again', 'out', 'skip']),
-      pauses: z.number().exactOptional(),
+      passes,
     }),
   ),
 });
@@ -135,6 +136,8 @@ export const keptFleetSchema = z.object({
   kind: z.literal('fleet'),
   ...commonFields,
   isLimitRemoved: z.boolean(),
+  /** Releases up to 0.16.0 have stored the fleet's rollback here. */
+  rollback: decision.nullable().exactOptional(),
   /** The clusters that were skipped before they began. */
   skipped: z.array(z.string()).readonly(),
   /** The number of waves that have begun, and so have used their approvals. */
@@ -142,13 +145,11 @@ export const keptFleetSchema = z.object({
   /** The clusters that have been ordered to roll back. */
   rollingBack: z.array(z.string()),
   approvedWaves: z.number().exactOptional(),
+  /** By the number of a wave, who has approved it. */
+  approvers: z.record(z.string(), z.string()).exactOptional(),
   /** The clusters that an operator has asked to finalize, and those that wait to be retried. */
   finalizing: z.array(z.string()).exactOptional(),
   retried: z.array(z.string()).exactOptional(),
-  /** The last resume, while it has not reached every cluster. */
-  resume: z.object({ liftsAll: z.boolean(), atMs: z.number() }).exactOptional(),
-  /** When the rollback was requested. */
-  rollbackMs: z.number().exactOptional(),
   /** The longest downtime of a member; null if there was none. Absent if it is unknown. */
   downtimeMs: z.number().nullable().exactOptional(),
   /** A cluster has migrated members, and they have soaked. */
@@ -217,8 +218,6 @@ export const keptMigrationSchema = z.object({
   kind: z.literal('migration'),
   inputDigest: z.string(),
   ...termFields,
-  /** An operator has lifted a pause, which the machine or the store may still have. */
-  hasLifted: z.literal(true).exactOptional(),
   /** Absent unless it was throttled. */
   bytesPerSecond: z.number().nullable().exactOptional(),
   /** The gates of a single migration. Its input lacks them, because that is in the record. */

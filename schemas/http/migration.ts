@@ -6,26 +6,26 @@ import { phaseNames } from '../../core/phases.ts';
 import { unansweredKinds } from '../../core/view/run-view.ts';
 import { gateFields, migrationGatesSchema } from '../gates.ts';
 import {
-  instanceUrisSchema,
   chosenSafeguardsSchema,
+  instanceUrisSchema,
   migrationInputSchema,
   migrationModeSchema,
   replicaNameSchema,
 } from '../migration.ts';
 import { nameSchema } from '../names.ts';
 import { requestMigrationPolicySchema } from '../policy-file.ts';
-import { accountsSchema, situationSchema } from '../situation.ts';
+import { accountsSchema, resumeFormFields, situationSchema } from '../situation.ts';
 import { freezeFields } from './freeze.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
 import {
   effectSchema,
   holdSchema,
+  insteadSchema,
   interruptionSchema,
   migrationSummarySchema,
   spaceSchema,
   stepOutcomeSchema,
-  insteadSchema,
 } from './summary.ts';
 
 const count = z.number().int().min(0);
@@ -360,6 +360,7 @@ export const resumeFromRecordSchema = z
     host: nameSchema
       .describe('machine of the replica; by default from its last workflow, or the inventory')
       .exactOptional(),
+    lift: resumeFormFields.lift,
     reason: reasonSchema.exactOptional(),
   })
   .meta({ id: 'ResumeFromRecord' });

@@ -5,9 +5,9 @@ import { phaseNames } from '../../core/phases.ts';
 import { tones } from '../../core/view/headlines.ts';
 import { interruptionCauses } from '../../core/view/interruption.ts';
 import { stepStates } from '../../core/view/replica-steps.ts';
+import { holdSchema } from '../decision.ts';
 import { gateFields } from '../gates.ts';
 import { migrationModeSchema } from '../migration.ts';
-import { holdSchema } from '../situation.ts';
 
 const count = z.number().int();
 const phase = z.enum(phaseNames);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { withLiveAccounts } from '../../client/resume/source-facts.ts';
-import { holdId, type Hold } from '../../core/migration/holds.ts';
+import { holdId, type Hold } from '../../core/decisions/decision.ts';
 import {
   causeOf,
   type Account,

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { acceptedText } from '../../cli/text/request-text.ts';
 import { recordedFacts } from '../../client/resume/source-facts.ts';
-import { holdId, type Hold } from '../../core/migration/holds.ts';
+import { holdId, type Hold } from '../../core/decisions/decision.ts';
 import type { Account, RunAnswers, StoredFacts } from '../../core/situation/answers.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
 import { situationOf } from '../../core/situation/situation.ts';

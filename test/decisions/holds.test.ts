@@ -1,7 +1,7 @@
 /** Which resumes a held migration, cluster and fleet take. Each would let a node be stopped. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../core/migration/holds.ts';
+import { holdId } from '../../core/decisions/decision.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import type { Lifting } from '../../workflows/messages.ts';

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 
 import { previousTaskQueue } from '../../core/ids.ts';
-import { holdId, isInherited, type Hold } from '../../core/migration/holds.ts';
+import { holdId, isInherited, type Hold } from '../../core/decisions/decision.ts';
 import { without } from '../../core/without.ts';
 import { checkpointSchema, type Checkpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';

@@ -1,9 +1,9 @@
 /** Decisions that a workflow has received from another one. */
 import { expect, test } from 'vitest';
 
-import { holdId, type Hold } from '../../core/migration/holds.ts';
+import { holdId, type Hold } from '../../core/decisions/decision.ts';
 import { grant, GroupState, takeDeparture } from '../../workflows/group/next-action.ts';
-import { requireNamed } from '../../workflows/shared/holds.ts';
+import { requireNamed } from '../../workflows/shared/decisions.ts';
 import { restoreSigned, type Carrying } from '../../workflows/shared/signed-orders.ts';
 import { nowMs, request } from './situations.ts';
 

@@ -1,8 +1,8 @@
 /** Which clusters a fleet takes first. */
 import { expect, test } from 'vitest';
 
+import { failuresOf } from '../../workflows/cluster/stored-members.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
-import { failuresOf } from '../../workflows/fleet/state.ts';
 import { candidate, nowMs } from './fleet-rows.ts';
 import { decision, described, oneWave, type Begun, type Described } from './fleet-states.ts';
 

@@ -1,7 +1,7 @@
 /** Says what an action does and to what, asks for what it needs, and shows the same command. */
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
-import { isKeptCode } from '../../core/migration/holds.ts';
+import { isKeptCode } from '../../core/decisions/decision.ts';
 import { notDurableText, resumedTexts } from '../../core/situation/sentences.ts';
 import { bytesPerSecondOf } from '../../core/text/written-amounts.ts';
 import { sameStorage } from '../../core/view/rollout-policy.ts';

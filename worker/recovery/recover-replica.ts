@@ -22,6 +22,7 @@ import {
 } from '../../activities/control/record-decision.ts';
 import { own } from '../../activities/control/take-replica.ts';
 import { loggedStep } from '../../activities/step-runner/step-runner.ts';
+import { idsOf, liftOf } from '../../core/decisions/decision.ts';
 import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { consequencesOf } from '../../core/migration/failure-consequences.ts';
@@ -32,10 +33,10 @@ import { noteStandalone } from '../../storage/binding/migration/decisions.ts';
 import { holdRecovery, recoveryClaim } from '../../storage/binding/migration/operator-recovery.ts';
 import { writeControl } from '../../storage/binding/record/control-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
+import { takeDecisions } from '../../workflows/replica/decisions.ts';
 import { nextAction, type ReplicaAction } from '../../workflows/replica/next-action.ts';
 import { foundRecord, isContested } from '../../workflows/replica/ownership.ts';
 import { decide } from '../../workflows/replica/parts/decided.ts';
-import { liftPause } from '../../workflows/replica/parts/controls.ts';
 import { dropProblem } from '../../workflows/replica/parts/trouble.ts';
 import {
   afterFailure,
@@ -44,8 +45,9 @@ import {
   afterStep,
   takeView,
 } from '../../workflows/replica/results.ts';
-import { ReplicaState, isAtRisk, never, offeredLosses } from '../../workflows/replica/state.ts';
+import { isAtRisk, never, offeredLosses, ReplicaState } from '../../workflows/replica/state.ts';
 import { nextStepRequest } from '../../workflows/replica/step-request.ts';
+import { runHolds } from '../../workflows/shared/decisions.ts';
 import { recoveryObstacles, type RecoveryOrder } from './recovery-plan.ts';
 
 /** How often a step with a retryable error is tried before the operator is asked. */
@@ -205,7 +207,7 @@ class Recovery {
       );
     }
     // Requesting a recovery ends a pause, but keeps the throttle.
-    liftPause(state, {});
+    takeDecisions(state, liftOf(state.subject, idsOf(runHolds(state)), { by }));
     const { bytesPerSecond } = state.controls;
     await writeControl(store, { order: { lease, version: 0 }, paused: false, bytesPerSecond });
   }

@@ -1,20 +1,29 @@
 /** What a rollout says of itself and its members, for its situation (core/situation/). Pure. */
-import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
-import { unknownAuthor } from '../../core/migration/holds.ts';
+import { unknownAbandon } from '../../core/decisions/decision.ts';
+import { holdsOf } from '../../core/decisions/ledger.ts';
+import { replicaWorkflowId } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
-import { holdsOf, noteworthy } from '../shared/holds.ts';
+import { decidedOf, isHeld, noteworthy, runHolds } from '../shared/decisions.ts';
 import { isAbandoned, isOpen, type Member } from './members.ts';
-import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
+import {
+  clusterNameOf,
+  decisionAbout,
+  lastingRollback,
+  memberSubject,
+  retriedByResume,
+  type ClusterState,
+} from './state.ts';
 
 export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
   const { storing, controls, startedMs, members } = state;
-  const { abandon, paused: isHeld } = controls;
+  const { abandon } = controls;
   const { coordinator: parent } = state.fleet;
   const cluster = clusterNameOf(state);
   const own = {
-    subject: clusterWorkflowId(cluster),
+    subject: state.subject,
     ...(parent !== null && { parent }),
-    ...(storing.stage !== 'reading' && { holds: holdsOf(controls, parent) }),
+    ...(storing.stage !== 'reading' && { holds: runHolds(state) }),
+    ...decidedOf(state),
     ...(abandon && { abandon }),
     startedMs: storing.firstStartedMs ?? startedMs,
   };
@@ -22,7 +31,7 @@ export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
   const parts = members.flatMap((one) =>
     isUnfound(state, one)
       ? { subject: replicaWorkflowId({ cluster, member: one.spec.member }), ask: one.spec.host }
-      : memberAccount(cluster, one, { isRetried: retried.includes(one), isHeld }),
+      : memberAccount(state, one, retried.includes(one)),
   );
   return [own, ...noteworthy(parts)];
 }
@@ -62,38 +71,32 @@ function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
   return isResumed(state) && isAway && report === null;
 }
 
-function memberAccount(
-  cluster: string,
-  member: Member,
-  { isRetried, isHeld }: { readonly isRetried: boolean; readonly isHeld: boolean },
-): Account[] {
+function memberAccount(state: ClusterState, member: Member, isRetried: boolean): Account[] {
   const { spec, stage, report } = member;
   const { account, outage } = member.details;
-  const subject = replicaWorkflowId({ cluster, member: spec.member });
+  const subject = memberSubject(state, member);
+  const staysBack = lastingRollback(state, member)?.id;
+  if (staysBack !== undefined) return [{ subject, holds: [], staysBack }];
   // A resume also goes to a failed migration that still runs.
   const awaitsResume = isRetried || (stage === 'failed' && isOpen(member));
   const failed = awaitsResume && ({ hasFailed: true } as const);
-  if (isAbandoned(member))
-    return [{ subject, holds: [], abandon: unknownAuthor, ...account, ...failed, ask: spec.host }];
+  const abandon =
+    decisionAbout(state, member, 'abandoned') ??
+    (isAbandoned(member) ? (account?.abandon ?? unknownAbandon(subject)) : undefined);
+  if (abandon !== undefined)
+    return [{ subject, holds: [], ...account, abandon, ...failed, ask: spec.host }];
   // Its workflow has failed, so only the machine knows whether the node is down.
   if (stage === 'failed' && report?.failed === true && member.record.namesMigration !== undefined)
     return [{ subject, holds: [], ...failed, ask: spec.host }];
   if (!isOpen(member) || report === null || account === undefined)
-    return [{ subject, holds: [], ...failed }];
+    return [{ subject, holds: isOpen(member) ? holdsOf(state.decisions, subject) : [], ...failed }];
   // A member does not report each step, so its node counts as down only if the migration has
   // failed, is held or is overdue. A rollout's pause counts by itself, because its order may have
   // been lost with an earlier workflow, or an operator may have resumed only the member.
   const stays =
-    isHeld ||
+    isHeld(state) ||
     account.hasFailed === true ||
     account.holds?.length !== 0 ||
     outage?.isOverdue === true;
   return [{ ...account, ...failed, isDown: account.isDown === true && stays }];
-}
-
-/** The operators' decisions, which the store keeps. */
-export function lastingAccounts(state: ClusterState): Account[] {
-  return noteworthy(
-    clusterAccounts(state).map(({ subject, holds = [], abandon }) => ({ subject, holds, abandon })),
-  );
 }

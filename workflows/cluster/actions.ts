@@ -1,6 +1,7 @@
 /** Carries out what a rollout does next. */
 import { workflowInfo } from '@temporalio/workflow';
 
+import { idsOf } from '../../core/decisions/decision.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { memberAttemptOf, memberMigrationId } from '../../core/migration/member-input.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
@@ -11,6 +12,7 @@ import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { unlessAbandoned, untilStored } from '../shared/audit-log.ts';
+import { runHolds, unliftedText } from '../shared/decisions.ts';
 import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import { nextFreezeMs } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
@@ -43,19 +45,12 @@ import {
   noteNoWrites,
 } from './member/ordered.ts';
 import { adoptMigration, becomeSkipped, noteRollbackSent } from './member/progress.ts';
-import { noteRecorded, noteSettled } from './member/record.ts';
+import { noteRecorded } from './member/record.ts';
 import { isGone } from './member/removal.ts';
-import {
-  candidateOf,
-  hasFailedToStart,
-  isGoingBack,
-  isOpen,
-  isSoaking,
-  type Member,
-} from './members.ts';
+import { candidateOf, hasFailedToStart, isGoingBack, isOpen, type Member } from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
 import { alarmMs } from './next-action.ts';
-import { sendOrder } from './orders.ts';
+import { rollbackOrder, sendOrder } from './orders.ts';
 import { endEarly, noteTouched, postponeEarlyEnd } from './parts/early-end.ts';
 import { forgetFinalize, stopRepeatingFinalize } from './parts/finalizing.ts';
 import { noteAmended, oweReport, requireSlot } from './parts/fleet-link.ts';
@@ -66,7 +61,7 @@ import { preflight } from './preflight.ts';
 import type { ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
 import { rollBack } from './rollbacks.ts';
-import { repeatRequests, takeKeptHold, takeOrder } from './serving.ts';
+import { repeatRequests, takeOrder } from './serving.ts';
 import {
   memberNamed,
   membersAt,
@@ -130,13 +125,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   'await-store': ({ state }) => untilNews(state),
 
   'take-over'({ state, log }, { recalled }) {
-    const by = takeOver(state, recalled);
+    const { abandon } = state.controls;
+    takeOver(state, recalled);
     const key = workflowInfo().firstExecutionRunId;
-    if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
-    const { keptHolds = [], difference } = recalled;
-    if (difference !== null) return;
-    repeatRequests(state, log);
-    for (const hold of keptHolds) takeKeptHold(state, log, hold);
+    if (abandon === null && state.controls.abandon !== null)
+      log.add(clusterLine(state, { action: 'abandon', reason: unliftedText, key }));
+    if (recalled.difference === null) repeatRequests(state, log);
   },
 
   amend({ state }, { members }) {
@@ -195,12 +189,6 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         awaitOnlyOutcome(contact, binding?.migrationId == null);
         if (!contact.awaitsOutcome) noteRecorded(member, 'yes');
         if (binding && !contact.awaitsOutcome) {
-          // A rollback that has not stopped its node yet is not settled, so that a pause can keep
-          // it from stopping one more node.
-          noteSettled(
-            member,
-            binding.rollingBack ? binding.phase !== 'rollback-stop' : isSoaking(binding),
-          );
           if (binding.rollingBack) restoreRollback(state, member);
           restoreSoaking(state, member, binding);
         }
@@ -307,10 +295,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     log.add(rollbackLine(state, member, back));
     noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
-    // The resume follows the rollback order, or the member could take another step forward.
-    // It leaves an operator's pause of the member itself, who may be repairing that server.
-    sendOrder(state, member, { order: 'rollback', by, reason });
-    sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
+    // The resume retries a failed step. It follows the rollback order, or that step could be forward.
+    sendOrder(state, member, rollbackOrder({ ...member.back, by, reason }));
+    sendOrder(state, member, { order: 'resume', by });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {
@@ -328,7 +315,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const key = `${member.report?.waiting?.sinceMs ?? ''}`;
     const text = `${memberText(state, member)}: ${member.reason ?? ''}`;
     log.add(clusterLine(state, { action: 'stop', reason: text, key }));
-    if (onFailure === 'rollback-cluster') rollBack(state, null, decision);
+    if (onFailure === 'rollback-cluster')
+      rollBack(state, null, { ...decision, passes: idsOf(runHolds(state)) });
     else if (isUndone && isOpen(member) && !isGoingBack(member)) {
       log.add(rollbackLine(state, member, decision));
       sendOrder(state, member, { order: 'rollback', ...decision, reason: member.reason ?? reason });

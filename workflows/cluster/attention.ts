@@ -8,7 +8,7 @@ import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import type { Attention } from '../messages.ts';
-import { pauseAdvice } from '../shared/holds.ts';
+import { isHeld, pauseAdvice } from '../shared/decisions.ts';
 import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { clusterAccounts } from './accounts.ts';
 import { departureAdvice } from './departure-advice.ts';
@@ -30,8 +30,8 @@ export function isFollowed({ fleet }: ClusterState): boolean {
   return fleet.coordinator !== null && !fleet.isUnfollowed;
 }
 
-export function hasPause({ controls, members }: ClusterState): boolean {
-  return controls.paused || members.some(isWaitingPaused);
+export function hasPause(state: ClusterState): boolean {
+  return isHeld(state) || state.members.some(isWaitingPaused);
 }
 
 /**

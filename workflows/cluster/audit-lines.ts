@@ -4,12 +4,12 @@
  */
 import type { AuditEntry, ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
-import { holdLineKey } from '../../core/migration/holds.ts';
 import { memberInput, memberMigrationId } from '../../core/migration/member-input.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
+import { actionOf } from '../shared/audit-log.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { Member, Rollback } from './members.ts';
@@ -74,21 +74,13 @@ export function requestLine(
     | PendingRequest<ClusterRequests>
     | { readonly name: 'next-step'; readonly given: Operation },
 ): AuditEntry {
-  const { by, operationId: key } = request.given;
-  const isOfFleet = request.name === 'resume' && request.given.liftsOnlyOwn === true;
-  const action =
-    request.name === 'continuePart'
-      ? 'continue-part'
-      : request.name === 'passGate'
-        ? 'pass-gate'
-        : request.name;
-  const line = clusterLine(state, {
+  const { operationId: key, onBehalfOf: by = request.given.by } = request.given;
+  return clusterLine(state, {
     by,
-    action: isOfFleet ? 'lift-fleet-pause' : action,
+    action: actionOf(request.name),
     reason: reasonOf(state, request),
     key,
   });
-  return action === 'pause' ? { ...line, id: `${line.id}/${holdLineKey(request.given)}` } : line;
 }
 
 function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {

@@ -7,8 +7,9 @@ import { AuditLog } from '../shared/audit-log.ts';
 import { isCheckpoint } from '../shared/checkpoint.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';
-import { startLine } from './audit-lines.ts';
+import { requestLine, startLine } from './audit-lines.ts';
 import { stateFrom, storedCluster, type Found } from './checkpoint.ts';
+import { takeDecisions } from './decisions.ts';
 import { requireSlot } from './parts/fleet-link.ts';
 import { isOver } from './parts/stages.ts';
 import type { ClusterLog } from './requests.ts';
@@ -22,6 +23,7 @@ export function firstState(
   if (isCheckpoint(argument)) return stateFrom(argument, found, Date.now());
   const state = new ClusterState(argument, Date.now());
   takeSigned(state, argument);
+  takeDecisions(state, argument.decisions);
   if (argument.needsSlot === true) requireSlot(state);
   return state;
 }
@@ -41,6 +43,8 @@ export function begin(
   // that line would say that it was undone.
   if (state.rollout !== null && !isContinued && state.controls.abandon === null)
     log.add(startLine(state, workflowInfo().firstExecutionRunId));
+  const { resume } = state.request;
+  if (resume?.lift?.length) log.add(requestLine(state, { name: 'resume', given: resume }));
   serveCluster(state, log, isStored);
   CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
   return { log, isStored };

@@ -3,6 +3,7 @@
  * fleet nor the next run of a schedule (ROLL-7). Pure.
  */
 import { waitFor } from '../shared/actions.ts';
+import { isHeld } from '../shared/decisions.ts';
 import type { ClusterAction } from './action.ts';
 import { deadlineMsOf, type ClusterState } from './state.ts';
 
@@ -26,7 +27,7 @@ export function giveUpMs(state: ClusterState): number {
   const { obstacle, isSkippedInFleet, notBeforeMs = 0 } = state.earlyEnd;
   if (!isUntouched(state)) return Infinity;
   if (isSkippedInFleet) return notBeforeMs;
-  if (obstacle === undefined || state.controls.paused) return Infinity;
+  if (obstacle === undefined || isHeld(state)) return Infinity;
   const patienceMs = (state.rollout?.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
   return Math.max(notBeforeMs, Math.min(obstacle.sinceMs + patienceMs, deadlineMsOf(state)));
 }

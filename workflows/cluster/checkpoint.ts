@@ -6,6 +6,7 @@
 import { condition, workflowInfo } from '@temporalio/workflow';
 
 import type { Recalled } from '../../control/runs/recall-run.ts';
+import { within } from '../../core/decisions/ledger.ts';
 import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { recordDifference } from '../../core/migration/member-input.ts';
 import { standingTerms } from '../../core/migration/overrides.ts';
@@ -17,43 +18,24 @@ import { clusterOrderSignal } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
-import { addPasses, passesOf } from '../shared/gate-passes.ts';
 import { keptGates, restoreGates } from '../shared/gate-rules.ts';
-import { holdsOf } from '../shared/holds.ts';
 import { readRecord } from '../shared/read-record.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import {
   needsStore,
-  noteHeld,
   noteRead,
   noteRestored,
   wasRequested,
+  type StoredRun,
 } from '../shared/stored-run.ts';
-import { lastingAccounts } from './accounts.ts';
 import { amend } from './amendment.ts';
+import { obeyRollbacks, takeDecisions } from './decisions.ts';
 import { noteSize } from './member/checked.ts';
-import { suspectPause } from './member/ordered.ts';
 import { restoreDowntimes, skipForOperator } from './member/progress.ts';
 import { giveUpAsGone } from './member/removal.ts';
-import {
-  canBeSkipped,
-  canGoBack,
-  isGoingBack,
-  isOpen,
-  isSpent,
-  isWaitingPaused,
-  type Member,
-} from './members.ts';
-import { sendOrder } from './orders.ts';
-import {
-  addApproval,
-  requestAbandon,
-  restorePause,
-  restorePauseCount,
-  restoreTerms,
-  throttleTo,
-} from './parts/controls.ts';
+import { canBeSkipped, canGoBack, isOpen, isSpent, type Member } from './members.ts';
+import { addApproval, requestAbandon, restoreTerms, throttleTo } from './parts/controls.ts';
 import { allowUnhealthy } from './parts/finalizing.ts';
 import { noteAmended, noteUnfollowed, requireSlot } from './parts/fleet-link.ts';
 import { restoreRetries } from './parts/rescues.ts';
@@ -73,9 +55,6 @@ import {
 } from './state.ts';
 import { failuresOf, restoreMembers, storedMember, storedRollbackOf } from './stored-members.ts';
 
-/** A pause count below every real one, so that any pause delays the rollback. */
-export const beforeAnyPause = -1;
-
 export function checkpointOf(state: ClusterState): ClusterCheckpoint {
   const { request, fleet, rollout, controls } = state;
   const { cluster, rolloutId } = rollout ?? unreadRollout(state);
@@ -83,13 +62,9 @@ export function checkpointOf(state: ClusterState): ClusterCheckpoint {
   const early = lifecycle.is === 'unread' ? lifecycle.early : [];
   const { atMs, from, problem, round } = state.transfer;
   const { inbox, ...inFlight } = inFlightOf(state);
-  const holds = holdsOf(controls, fleet.coordinator);
   return {
     ...keptOf(state),
     ...keptGates(state),
-    ...(holds.length > 0 && { holds }),
-    pauses: controls.pauses,
-    rollbackPauses: rollbackPausesOf(state),
     ...failuresOf(state),
     ...(round && from !== undefined && { transfer: { atMs, from, problem, round } }),
     ...inFlight,
@@ -108,19 +83,16 @@ export function checkpointOf(state: ClusterState): ClusterCheckpoint {
 }
 
 /**
- * The checkpoint as a resume needs it. A resume retries the failures, and a pause delays every
- * rollback from before the interruption. Undefined while the run has nothing to store.
+ * The checkpoint as a resume needs it. A resume retries the failures.
+ * Undefined while the run has nothing to store.
  */
-export function storedCluster(
-  state: ClusterState,
-): { id: string; run: KeptCluster | null } | undefined {
+export function storedCluster(state: ClusterState): StoredRun<KeptCluster> | undefined {
   const { conflict } = state.takeover;
   if (state.rollout === null || conflict?.of === 'store') return undefined;
   const { rolloutId: id } = state.rollout;
-  if (conflict !== undefined) return { id, run: null };
-  const kept = keptOf(state);
-  const rollbacks = kept.rollbacks.map((one) => without(one, ['pauses']));
-  return { id, run: { ...kept, ...keptGates(state, true), rollbacks, input: presentInput(state) } };
+  if (conflict !== undefined) return { id, run: null, decisions: [] };
+  const run = { ...keptOf(state), ...keptGates(state, true), input: presentInput(state) };
+  return { id, run, decisions: within(state.decisions, state.subject) };
 }
 
 function presentInput(state: ClusterState): ClusterRollout {
@@ -130,9 +102,8 @@ function presentInput(state: ClusterState): ClusterRollout {
 
 function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
   const { rollout, request, members, signed } = state;
-  const { approvedBy, amendment = [], pauses } = state.controls;
+  const { approvedBy, amendment = [] } = state.controls;
   const deadlineMs = deadlineMsOf(state);
-  const accounts = lastingAccounts(state);
   const downtimes = members.flatMap(({ spec, downtimes: own }) =>
     own ? [[spec.member, own] as const] : [],
   );
@@ -142,7 +113,6 @@ function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
     kind: 'cluster',
     ...(signed && { signed }),
     site: standingTerms(state.controls),
-    ...passesOf(state),
     bytesPerSecond: state.controls.bytesPerSecond,
     rollback: rollsBackAll(state) ? rollbackOf(state) : null,
     snapshot: request.rollout.kind === 'snapshot' ? request.rollout.snapshot : null,
@@ -154,13 +124,10 @@ function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
     isMoving:
       ['preflight', 'moving', 'rolling-back'].includes(stageOf(state, Date.now())) ||
       members.some(mayBeOutOfService),
-    accounts,
     downtimes: Object.fromEntries(downtimes),
-    hasAbandon: accounts.some(({ abandon }) => abandon),
     approvedBy: rollout && hasJoined(amendment, rollout) ? null : approvedBy,
     members: Object.fromEntries(members.map((one) => [one.spec.member, storedMember(state, one)])),
     mayBeUnhealthy: state.finalizing.mayBeUnhealthy,
-    wasHeld: pauses > 0 || state.storing.wasHeld === true,
     rescueRetries: state.rescues.retries,
     skipped: members.flatMap(({ spec: { member }, removal }) => {
       const givenUp = removal.givenUpAsGone ?? null;
@@ -171,11 +138,6 @@ function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
       ...members.flatMap(ownRollbackOf),
     ],
   };
-}
-
-function rollbackPausesOf({ stages: { direction }, members }: ClusterState): number {
-  if (direction.is === 'back-once-found') return direction.pauses;
-  return Math.max(beforeAnyPause, ...members.flatMap(({ back }) => back?.pauses ?? []));
 }
 
 /** Whether an approval for the rollout's members would not cover these. */
@@ -204,6 +166,7 @@ const lasting = [
   'request',
   'rollout',
   'controls',
+  'decisions',
   'rescues',
   'inbox',
   'operationIds',
@@ -253,42 +216,26 @@ export async function readStored(state: ClusterState): Promise<void> {
   state.news += 1;
 }
 
-/**
- * Applies the store's answer. This workflow's own requests are newer, and take precedence.
- * @returns the fleet's workflow id if it has lifted its pause while the cluster had no workflow
- */
-export function takeOver(state: ClusterState, recalled: Recalled): string | null {
+/** Applies the store's answer. This workflow's own requests are newer, and take precedence. */
+export function takeOver(state: ClusterState, recalled: Recalled): void {
   const { request } = state;
-  const { past, kept: stored, fleet, difference, version } = recalled;
+  const { past, kept: stored, fleet, difference, version, decisions } = recalled;
   const isByFleet = request.rollout.kind === 'snapshot' && request.resume === undefined;
   const isNeeded = needsStore(state);
-  const hold = (difference === null && isNeeded && past?.hold) || null;
   const isOpenRun = difference === null && past?.endedMs === null;
-  const wasHeld = isOpenRun && stored?.kind === 'cluster' && stored.wasHeld === true;
   dropAnswer(state);
-  noteRead(state, {
-    version,
-    wasHeld: state.storing.wasHeld === true || hold !== null || fleet?.wasHeld === true || wasHeld,
-    firstStartedMs: isOpenRun ? past.firstStartedMs : undefined,
-  });
-  if (!isNeeded) return null;
+  noteRead(state, { version, firstStartedMs: isOpenRun ? past.firstStartedMs : undefined });
   // A fleet's pinned configuration replaces an input that somebody has stored under its id.
-  if (difference !== null && request.rollout.kind === 'given')
-    noteConflict(state, 'store', difference);
-  if (difference !== null) return null;
-  if (stored?.kind === 'cluster' && past?.endedMs == null)
-    restore(state, underOwnRequests(state, stored, isByFleet));
-  const members = state.controls.amendment ?? rolloutOf(state).members;
-  if (fleet !== null && !haveSameMembers(fleet, { members })) noteAmended(state);
-  // The fleet's start says whether the fleet's own pause still stands.
-  const isOfFleet = isByFleet && hold?.by === state.fleet.coordinator;
-  if (hold !== null && !isOfFleet) {
-    const { coordinator } = state.fleet;
-    const holds = (past?.holds ?? [hold]).filter(({ by }) => !isByFleet || by !== coordinator);
-    restorePause(state, hold, holds);
+  if (isNeeded && difference !== null && request.rollout.kind === 'given')
+    return noteConflict(state, 'store', difference);
+  if (isNeeded && difference === null) {
+    if (stored?.kind === 'cluster' && past?.endedMs == null)
+      restore(state, underOwnRequests(state, stored, isByFleet));
+    const members = state.controls.amendment ?? rolloutOf(state).members;
+    if (fleet !== null && !haveSameMembers(fleet, { members })) noteAmended(state);
+    if (areFound(state)) continueDecisions(state);
   }
-  if (areFound(state)) continueDecisions(state);
-  return isOfFleet && !state.controls.paused ? state.fleet.coordinator : null;
+  takeDecisions(state, difference === null ? decisions : []);
 }
 
 /** The stored checkpoint, with the throttle and the members of this workflow where those count. */
@@ -321,13 +268,10 @@ function restore(
   kept: KeptCluster | ClusterCheckpoint,
   hasMembers = false,
 ): void {
-  const { input, approvedBy, holds = [], pauses = 0, rollbackPauses = beforeAnyPause } = kept;
+  const { input, approvedBy } = kept;
   restoreTerms(state, kept.site);
-  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
   throttleTo(state, kept.bytesPerSecond, kept.isThrottledAlone);
-  restorePauseCount(state, pauses);
-  if (holds[0] !== undefined) restorePause(state, holds[0], holds);
   restoreGates(state, kept.gateProgress);
   restoreRetries(state, kept.rescueRetries ?? 0);
   if (kept.mayBeUnhealthy === true) allowUnhealthy(state);
@@ -340,7 +284,6 @@ function restore(
   if (approvedBy !== null) addApproval(state, approvedBy);
   if (hasMembers) return;
   if (kept.transfer !== undefined) noteTransfer(state, kept.transfer);
-  if (kept.wasHeld === true) noteHeld(state);
   noteDecisions(state, kept);
   for (const member of state.members) {
     const { member: name } = member.spec;
@@ -353,8 +296,7 @@ function restore(
     if (givenUp !== null) giveUpAsGone(member, givenUp);
     else if (canBeSkipped(member)) skipForOperator(member);
   }
-  if (kept.rollback !== null && !rollsBackAll(state))
-    rollBack(state, null, kept.rollback, rollbackPauses);
+  if (kept.rollback !== null && !rollsBackAll(state)) rollBack(state, null, kept.rollback);
 }
 
 /**
@@ -375,21 +317,7 @@ export function continueDecisions(state: ClusterState): void {
   for (const member of state.members.filter(isOpen)) {
     const back = storedRollbackOf(state, member);
     if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))
-      rollBack(state, member.spec.member, back, back.pauses ?? beforeAnyPause);
-    // The member's machine keeps the interrupted workflow's pause, which the first report may omit.
-    if (state.storing.wasHeld !== true) continue;
-    const by = rolloutOf(state).requestedBy;
-    if (state.controls.paused) {
-      suspectPause(member);
-      if (lacksPause(member)) sendOrder(state, member, { order: 'pause', by });
-    } else if (member.stage !== 'failed')
-      sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
+      rollBack(state, member.spec.member, back);
   }
-}
-
-/** The interrupted workflow may have ended before its order was sent. A rollback needs none. */
-function lacksPause(member: Member): boolean {
-  const { stage, back, ordered } = member;
-  const isForward = stage === 'moving' && back === null && !isGoingBack(member);
-  return isForward && !ordered.isPaused && !isWaitingPaused(member);
+  obeyRollbacks(state);
 }

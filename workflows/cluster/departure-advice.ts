@@ -3,6 +3,7 @@ import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
 import { minuteText } from '../../core/situation/sentences.ts';
 import { durationText } from '../../core/text/amount-text.ts';
 import type { Attention } from '../messages.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { isGone } from './member/removal.ts';
 import { isOver } from './parts/stages.ts';
 import { memberNamed, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
@@ -77,7 +78,7 @@ export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'>
 /** Says when replaced-members.ts gives the member up. */
 function successorText(state: ClusterState, name: string): string {
   const { skipReplacedAfterSeconds: seconds } = rolloutOf(state).policy;
-  if (!seconds || state.controls.paused || memberNamed(state, name)?.stage !== 'soaking')
+  if (!seconds || isHeld(state) || memberNamed(state, name)?.stage !== 'soaking')
     return `check whether the group’s new server has replaced ${name}`;
   const sinceMs = state.departed.replaced[name];
   const when =

@@ -1,12 +1,11 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
+import { totalEffect, type Effect, type WithEffect } from '../../core/migration/compaction.ts';
 import { isFailedStart } from '../../core/migration/failure-consequences.ts';
-import { type Effect, totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
-import { isInherited } from '../../core/migration/holds.ts';
 import { isNodeDown } from '../../core/phases.ts';
 import type { Candidate } from '../../core/raft/quorum.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
-import type { MemberReport, MemberStage, MemberStatus } from '../messages.ts';
+import type { MemberReport, MemberStage, MemberStatus, Passing } from '../messages.ts';
 import { Checked } from './member/checked.ts';
 import { Contact } from './member/contact.ts';
 import { Details } from './member/details.ts';
@@ -60,7 +59,7 @@ export class Member {
   }
 }
 
-export interface Rollback {
+export interface Rollback extends Passing {
   readonly by: string;
   readonly reason: string;
   /**
@@ -70,8 +69,6 @@ export interface Rollback {
   readonly next: 'again' | 'out' | 'skip';
   /** When the rollback order was last sent; null if not yet. */
   readonly sentMs: number | null;
-  /** The rollout's pause count when this was decided. Only a later pause delays it. */
-  readonly pauses?: number;
 }
 
 /** Whether a migration of it may be running. */
@@ -104,9 +101,8 @@ export function isWaitingPaused({ report, details: { pausedSeq } }: Member): boo
 
 /** Whether an operator has paused its migration itself. */
 export function hasOwnHold(member: Member): boolean {
-  return (
-    isOpen(member) && member.details.account?.holds?.some((hold) => !isInherited(hold)) === true
-  );
+  const { subject, holds = [] } = member.details.account ?? {};
+  return isOpen(member) && holds.some((hold) => hold.subject === subject);
 }
 
 /** Whether it rolls back now, and will report its outcome. */

@@ -8,6 +8,7 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 
+import { concerning } from '../../core/decisions/ledger.ts';
 import { groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { memberInput } from '../../core/migration/member-input.ts';
 import {
@@ -15,6 +16,7 @@ import {
   holderLeftSignal,
   memberOrderSignal,
   type GroupRoster,
+  type WithDecisions,
 } from '../messages.ts';
 import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
@@ -23,11 +25,10 @@ import { signedFor, signedOf } from '../shared/signed-orders.ts';
 import { noteAsked, noteLost, noteStarted } from './member/contact.ts';
 import { forgetPermission } from './member/ordered.ts';
 import { forgetEndedRun, nameMigration } from './member/progress.ts';
-import { isBeginning, isOpen, type Member } from './members.ts';
-import { sendOrder } from './orders.ts';
+import { isOpen, type Member } from './members.ts';
+import { rollbackOrder, sendOrder } from './orders.ts';
 import { expectedDigest, memberInputDigest } from './own-migrations.ts';
 import { noteTouched } from './parts/early-end.ts';
-import { areFound } from './parts/stages.ts';
 import {
   givenUpOf,
   memberNamed,
@@ -44,7 +45,6 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const { contact, attempt } = member;
     noteTouched(this.state);
     const migrationId = nameMigration(member, rolloutId);
-    const wasLost = contact.state === 'lost';
     forgetEndedRun(member);
     if (await this.#start(member, migrationId)) {
       noteStarted(contact);
@@ -54,7 +54,6 @@ export class MemberMigrations extends Children<Order, ClusterState> {
         return this.#sendTo(member, migrationId, { order: 'rollback', by: 'quorumshift', reason });
       }
       this.#catchUp(member);
-      if (wasLost) this.#repeatResume(member);
     } else await this.ask(member, migrationId);
   }
 
@@ -127,6 +126,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             ...(rollout.policy.gates?.beforeFinalize?.length && { hasFinalizeGate: true as const }),
             site: siteTermsOf(state),
             ...signedOf(state),
+            ...this.#decisionsFor(member),
           },
         ],
         memo: { migrationId, inputDigest },
@@ -151,7 +151,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
    */
   #catchUp(member: Member): void {
     const { state } = this;
-    const { bytesPerSecond, paused } = state.controls;
+    const { bytesPerSecond } = state.controls;
     const { policy, requestedBy: by } = rolloutOf(state);
     forgetPermission(member);
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
@@ -160,30 +160,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn) return;
-    const isSettled = member.record.isFoundSettled === true && !areFound(state);
-    if (member.back !== null) {
-      sendOrder(state, member, {
-        order: 'rollback',
-        by: member.back.by,
-        reason: member.back.reason,
-      });
-      if (paused && member.record.isFoundSettled === false && !areFound(state))
-        sendOrder(state, member, { order: 'pause', by });
-    } else if (paused && !isSettled && (member.stage === 'moving' || isBeginning(member))) {
-      sendOrder(state, member, { order: 'pause', by });
-    }
+    if (member.back !== null) sendOrder(state, member, rollbackOrder(member.back));
     const { final } = member.ordered;
     if (final === null || final.sentMs === null) return;
     sendOrder(state, member, { order: 'complete', by: final.by });
-  }
-
-  /** The machine keeps the rollout's pause if the resume was lost with the member's workflow. */
-  #repeatResume(member: Member): void {
-    const { state } = this;
-    const wasPaused = state.controls.pauses > 0 || state.storing.wasHeld === true;
-    if (!wasPaused || state.controls.paused || member.stage === 'failed') return;
-    const by = rolloutOf(state).requestedBy;
-    sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   }
 
   protected async send(to: string, order: Order): Promise<void> {
@@ -204,9 +184,15 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       site: siteTermsOf(this.state),
       ...signed,
       ...roster,
+      ...this.#decisionsFor(member),
     };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), memberOrderSignal, sent);
     if (!isThere) this.#lose(member, migrationId);
+  }
+
+  #decisionsFor(member: Member): WithDecisions {
+    const decisions = concerning(this.state.decisions, this.#workflowIdOf(member));
+    return decisions.length === 0 ? {} : { decisions };
   }
 
   /** Notes that its workflow was terminated. It is started again, and continues from the record. */

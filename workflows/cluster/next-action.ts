@@ -67,10 +67,12 @@ import {
 import type { Finding } from './parts/stages.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import {
+  awaitsTurn,
   deadlineMsOf,
   goingBack,
   haveAllEnded,
   isChecked,
+  isFleetRollback,
   isPausedFor,
   lacksMembership,
   lacksSlot,
@@ -254,10 +256,13 @@ function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
   if (member?.back !== null || isPausedFor(state, 'bring-back')) return null;
   const isStopped = membersAt(state, 'failed', 'rolled-back').length + goingBack(state).length > 0;
-  if (!isStopped) return toCutOver(state, member, nowMs);
+  if (!isStopped && !awaitsTurn(state)) return toCutOver(state, member, nowMs);
   return goBack(
     member,
-    { next: 'again', reason: 'its rollout has stopped at another member' },
+    {
+      next: 'again',
+      reason: isStopped ? 'its rollout has stopped at another member' : 'its fleet rolls back',
+    },
     nowMs,
   );
 }
@@ -475,7 +480,8 @@ function toSoak(state: ClusterState, nowMs: number): ClusterAction {
   }
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;
-  if (finalize !== 'manual' && !byFleet && unwell.length === 0)
+  const isDue = finalize !== 'manual' && !byFleet && !state.decisions.some(isFleetRollback);
+  if (isDue && unwell.length === 0)
     return whileFrozen(state, 'auto-finalize', nowMs) ?? { do: 'end-soak' };
   const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}${lowSpaceText(state)}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });

@@ -1,8 +1,10 @@
 /** Queues the rollout's orders to its members. migrations.ts delivers them. */
+import { isByPerson } from '../../core/decisions/decision.ts';
 import { queueOrder } from '../shared/children.ts';
 import { noteOrdered } from './member/ordered.ts';
 import { noteResume } from './member/progress.ts';
 import { hasOwnHold, isOpen, type Member } from './members.ts';
+import type { RequestedRollback } from './parts/stages.ts';
 import type { ClusterState, Order } from './state.ts';
 
 /** Sends an order after those before it. */
@@ -12,8 +14,9 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   // its timestamp is ahead of this clock.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
   const isResume = order.order === 'resume';
-  const staysHeld = order.liftsOnlyOwn && hasOwnHold(member);
-  if (isResume && !staysHeld) noteResume(member, order.liftsOnlyOwn);
+  if (isResume && !hasOwnHold(member)) noteResume(member);
+  // Every order carries the decisions.
+  if (order.order === 'decide' && state.orders.some(({ to }) => to === member.spec.member)) return;
   queueOrder(state, member.spec.member, isResume ? { ...order, keepsFailuresFromMs } : order);
 }
 
@@ -27,13 +30,7 @@ export function sendToAll(
   }
 }
 
-/**
- * Passes a pause on to the members that repeat a failed start (AVAIL-3). They have failed, and so
- * would not get it otherwise.
- */
-export function holdRepeatedStarts(state: ClusterState, by: string): void {
-  if (!state.controls.paused) return;
-  const repeats = ({ details, ordered }: Member): boolean =>
-    details.outage?.repeatsStart === true && !ordered.isPaused;
-  sendToAll(state, repeats, { order: 'pause', by });
+/** Only a person's rollback starts a node that the rollout's hold keeps down. */
+export function rollbackOrder({ by, reason, passes }: RequestedRollback): Order {
+  return { order: 'rollback', by, reason, ...(passes && isByPerson({ by }) && { passes }) };
 }

@@ -10,6 +10,7 @@ import { answerCommand } from '../../core/situation/commands.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { outageIn, type Outage, type SeenServer } from '../../core/view/outage-view.ts';
 import { lastingMs } from '../../core/view/waits.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { isDue } from '../shared/notices.ts';
 import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shared/problems.ts';
 import { isFollowed, needBehindWait, needOfWait } from './attention.ts';
@@ -44,7 +45,7 @@ export function reportProblems(state: ClusterState): void {
       ]),
     // A pause hides other waits, such as that of a member which an interrupted run left down.
     mayHaveStoppedServer: () =>
-      state.controls.paused || state.members.some((one) => stopOf(one) !== undefined),
+      isHeld(state) || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
     // A failure has the fleet as its subject, because the fleet's resume is its remedy.
     subject: (kind) =>
@@ -77,8 +78,9 @@ function problemOf(state: ClusterState): RunProblem | null {
 }
 
 /** A pause that was notified and lifted stays on display until the members have moved on. */
-function mayBeLifted({ controls, members, notices }: ClusterState): boolean {
-  const stands = controls.paused || members.some(hasOwnHold);
+function mayBeLifted(state: ClusterState): boolean {
+  const { members, notices } = state;
+  const stands = isHeld(state) || members.some(hasOwnHold);
   return !stands && notices.problem.remedy !== '';
 }
 

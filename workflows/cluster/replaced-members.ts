@@ -2,6 +2,7 @@
 import type { AuditEntry } from '../../activities/contract.ts';
 import { isWholeWithout, whyNotDeparted } from '../../core/raft/departure.ts';
 import { durationText } from '../../core/text/amount-text.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { clusterLine } from './audit-lines.ts';
 import { checkGroup } from './check-group.ts';
 import { giveUpAsGone, isGone } from './member/removal.ts';
@@ -34,7 +35,7 @@ export async function skipReplaced(state: ClusterState, log: LineLog): Promise<v
   const nowMs = Date.now();
   const names = replaced.map(({ spec }) => spec.member);
   noteReplaced(state, names, nowMs);
-  if (state.controls.paused || isOver(state)) return;
+  if (isHeld(state) || isOver(state)) return;
   for (const member of replaced) {
     const name = member.spec.member;
     if (member.stage !== 'soaking' || nowMs < (state.departed.replaced[name] ?? nowMs) + patienceMs)

@@ -1,7 +1,8 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
 import type { Account } from '../../core/situation/answers.ts';
+import { without } from '../../core/without.ts';
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
-import { noteworthy } from '../shared/holds.ts';
+import { noteworthy } from '../shared/decisions.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { clusterAccounts, shownAccounts } from './accounts.ts';
@@ -102,7 +103,9 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
   const { lifecycle } = state.stages;
   const isBriefSearch = lifecycle.is === 'finding' && lifecycle.away.length === 0;
   const rollback = rollbackOf(state);
-  const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended;
+  // A fleet forgets the machines of a soaking cluster, whose rollback occupies them again.
+  const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended || rollback !== null;
+  const decisions = state.decisions.filter(({ subject }) => subject === state.fleet.coordinator);
   return {
     cluster,
     rolloutId,
@@ -121,7 +124,8 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     accounts: forFleet(isBriefSearch ? clusterAccounts(state) : shownAccounts(state)),
     ...attentionOf(state),
     ...clusterEffect(state),
-    ...(outcomeOf(state) !== null && rollback && { rollback }),
+    ...(outcomeOf(state) !== null && rollback && { rollback: without(rollback, ['passes']) }),
+    ...(decisions.length > 0 && { decisions }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.earlyEnd.reason !== undefined && { hasGivenUp: true }),
     ...(isGroupDeleted(state) && { isDeleted: true }),

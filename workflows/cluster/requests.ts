@@ -1,13 +1,13 @@
 /** The requests that operators and the rollout's fleet may send to it. */
-import { authored, isInherited } from '../../core/migration/holds.ts';
+import { decisionOf, isByPerson, liftOf } from '../../core/decisions/decision.ts';
+import { standingOf } from '../../core/decisions/ledger.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
-import { addPasses, requireGate } from '../shared/gate-passes.ts';
-import { isSelective, requireNamed } from '../shared/holds.ts';
+import { isHeld, requireNamed, requireRoom } from '../shared/decisions.ts';
+import { passOf, requireGate } from '../shared/gate-passes.ts';
 import { refuse, type PendingRequest, type RequestTable } from '../shared/requests.ts';
-import { clusterAccounts } from './accounts.ts';
 import { unfinishedBesides } from './amendment.ts';
-import { beforeAnyPause } from './checkpoint.ts';
+import { endDecisions, takeDecisions } from './decisions.ts';
 import { deletedOf } from './departure-advice.ts';
 import { forgetRefusal } from './departures.ts';
 import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
@@ -23,15 +23,12 @@ import {
   isErased,
   isOpen,
   isSpent,
-  isWaitingPaused,
   type Member,
 } from './members.ts';
-import { holdRepeatedStarts, sendToAll } from './orders.ts';
+import { sendToAll } from './orders.ts';
 import {
   addApproval,
-  addPause,
   allowOverrides,
-  liftPause,
   requestAbandon,
   requestAmendment,
   throttleTo,
@@ -44,11 +41,14 @@ import { retryStored } from './parts/takeover.ts';
 import { rollBack } from './rollbacks.ts';
 import {
   clusterNameOf,
+  decisionAbout,
   goingBack,
   memberNamed,
   membersAt,
+  memberSubject,
   retriedByResume,
   showWait,
+  undoableRollbacks,
   type ClusterRequests,
   type ClusterState,
 } from './state.ts';
@@ -59,36 +59,33 @@ export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
 export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   pause: {
-    apply: (state, { by, reason = '', atMs = Date.now() }) => {
-      if (!state.controls.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
-      addPause(state, { by, reason, atMs });
-      holdRepeatedStarts(state, by);
+    check: (state) => requireRoom(state, 'paused'),
+    apply: (state, given) => {
+      takeDecisions(state, [decisionOf('paused', state.subject, given)]);
       checkAgain(state);
     },
   },
   resume: {
-    check: (state, given) => requireNamed(clusterAccounts(state)[0], given),
+    check: (state, given) =>
+      requireNamed(state, given, {
+        isRead: state.storing.stage !== 'reading',
+        undoable: undoableRollbacks(state),
+      }),
     apply: (state, given) => {
-      const { by, takesSlot = false } = given;
-      if (!liftPause(state, given)) return;
-      const keepsPauses = isSelective(given) || given.keepsMemberPauses === true;
-      const only = keepsPauses && ({ liftsOnlyOwn: true } as const);
+      const { by, takesSlot = false, ends = [] } = given;
+      takeDecisions(state, liftOf(state.subject, ends, given));
+      if (isHeld(state)) return;
       if (takesSlot) grantSlot(state);
       if (!rollsBackAll(state)) retryStored(state);
       endHold(state);
       repeatPreflight(state);
       if (state.waiting?.kind === 'failed') showWait(state, null);
-      const needsResume = (one: Member) =>
-        isUnderWay(one) ||
-        one.stage === 'failed' ||
-        one.ordered.isPaused ||
-        one.ordered.mayBePaused ||
-        isWaitingPaused(one);
-      sendToAll(state, needsResume, { order: 'resume', by, ...only });
+      const needsResume = (one: Member) => isUnderWay(one) || one.stage === 'failed';
+      sendToAll(state, needsResume, { order: 'resume', by });
       const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         // Only a resume that names the abandon undoes it, and that comes as `continuePart`.
-        if ((only && hasOwnHold(member)) || (isAbandoned(member) && !isErased(member))) continue;
+        if (hasOwnHold(member) || (isAbandoned(member) && !isErased(member))) continue;
         // The member's machine may have refused the signed order to finalize, and would refuse it
         // again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);
@@ -99,19 +96,21 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   continuePart: {
-    apply: (state, { part }) => {
+    apply: (state, { part, lift = [], ...given }) => {
+      takeDecisions(state, liftOf(state.subject, lift, given));
       const member = memberNamed(state, part);
       if (member?.stage !== 'failed' || isSpent(member.report)) return;
+      if (decisionAbout(state, member, 'abandoned') !== undefined) return;
       if (!isOpen(member)) continueMember(member);
       else restartIfLost(member);
     },
   },
   approve: {
-    apply: (state, { by }) => {
+    apply: (state, { by, onBehalfOf = by }) => {
       // A fleet's approval may have been queued before the run learned that its members had
       // changed.
       const isForOthers = state.fleet.isAmended && by === state.fleet.coordinator;
-      if (!isForOthers) addApproval(state, by);
+      if (!isForOthers) addApproval(state, onBehalfOf);
     },
   },
   allow: {
@@ -132,7 +131,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   passGate: {
     check: (state, { gate }) =>
       requireGate(`cluster ${clusterNameOf(state)}`, state.rollout?.policy.gates, gate),
-    apply: (state, given) => addPasses(state, [given]),
+    apply: (state, given) => takeDecisions(state, passOf(state, given)),
   },
   throttle: {
     apply: (state, { by, bytesPerSecond }) => {
@@ -153,7 +152,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
           : 'the member must not be in progress, or must have left its group or been rebuilt (--departed)';
       refuseIn(state, `skip ${name} in`, required, `${name} is ${member.stage}`);
     },
-    apply: (state, { member: name, departed, by }) => {
+    apply: (state, given) => {
+      const { member: name, departed, by } = given;
       const member = memberNamed(state, name);
       if (member && departed === true) {
         const fate = member.removal.isRebuilt ? 'was rebuilt' : 'has left the group';
@@ -164,6 +164,10 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       }
       if (member === undefined || !canBeSkipped(member)) return;
       skipForOperator(member);
+      const subject = memberSubject(state, member);
+      endDecisions(state, (one) => one.subject === subject && one.kind === 'rolled-back', given);
+      if (decisionAbout(state, member, 'skipped') === undefined)
+        takeDecisions(state, [decisionOf('skipped', subject, given)]);
       repeatPreflight(state);
       forgetRefusal(state, member);
     },
@@ -182,9 +186,12 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (isPossible(member)) return;
       refuseIn(state, `roll back ${name} of`, required, `it is ${member.stage}`);
     },
-    apply: (state, { member, by, reason, requestedMs }) => {
-      const isHeld = wasPausedSince(state, requestedMs, [clusterAccounts(state)[0]]);
-      rollBack(state, member, { by, reason }, isHeld ? beforeAnyPause : undefined);
+    apply: (state, given) => {
+      const member = memberNamed(state, given.member ?? '');
+      const subject = member ? memberSubject(state, member) : state.subject;
+      rollBack(state, given.member, given);
+      if (isByPerson(given) && standingOf(state.decisions, 'rolled-back', subject) === undefined)
+        takeDecisions(state, [decisionOf('rolled-back', subject, given)]);
       repeatPreflight(state);
       // Clear the earlier failure, or a fleet would count the rollback as failed and free the slot.
       if (state.waiting?.kind === 'failed') showWait(state, null);
@@ -215,18 +222,13 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
   },
   abandon: {
-    apply: (state, given) => requestAbandon(state, authored(given, Date.now())),
+    apply: (state, given) => {
+      const abandon = decisionOf('abandoned', state.subject, given);
+      requestAbandon(state, abandon);
+      if (isByPerson(given)) takeDecisions(state, [abandon]);
+    },
   },
 };
-
-export function wasPausedSince(
-  state: ClusterState,
-  sinceMs = Infinity,
-  accounts = clusterAccounts(state),
-): boolean {
-  const holds = accounts.flatMap((one) => one.holds ?? []);
-  return holds.some((hold) => !isInherited(hold) && (hold.atMs ?? 0) > sinceMs);
-}
 
 /**
  * Repeats a preflight early. One that has failed waits for a resume, because it would otherwise

@@ -1,9 +1,9 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
 import type { Marked } from '../../activities/contract.ts';
-import { isInherited } from '../../core/migration/holds.ts';
 import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import type { MemberReport, SentMemberReport } from '../messages.ts';
-import { beforeAnyPause, continueDecisions } from './checkpoint.ts';
+import { continueDecisions } from './checkpoint.ts';
+import { endDecisions, exchangeDecisions } from './decisions.ts';
 import { askAtOnce, awaitOnlyOutcome, endSilence } from './member/contact.ts';
 import { noteDetails, notePausedInStep, noteRestarted } from './member/details.ts';
 import { forgetResume } from './member/failure.ts';
@@ -20,7 +20,6 @@ import { noteLastSeen, noteRecorded } from './member/record.ts';
 import { isGone } from './member/removal.ts';
 import { noteCancel, noteTurn } from './member/turn.ts';
 import type { Member } from './members.ts';
-import { holdRepeatedStarts } from './orders.ts';
 import { asReported } from './own-migrations.ts';
 import { spendRetry } from './parts/rescues.ts';
 import { areFound, becomeMigrating } from './parts/stages.ts';
@@ -30,6 +29,7 @@ import {
   lastReporter,
   memberNamed,
   membersAt,
+  memberSubject,
   rolloutOf,
   type ClusterState,
 } from './state.ts';
@@ -47,16 +47,8 @@ export function allFound(state: ClusterState): void {
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
   const { direction } = state.stages;
-  const { pauses } = state.controls;
   continueDecisions(state);
-  if (direction.is !== 'back-once-found') return;
-  // A pause or an emergency stop that came after the request delays the rollback.
-  const isDelayed = state.controls.paused && direction.pauses < pauses;
-  // A resumed fleet repeats its rollback order. The stored pause must still delay that rollback.
-  const isRepeated =
-    state.controls.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
-  const own = isDelayed ? direction.pauses : pauses;
-  rollBack(state, null, direction.decision, isRepeated ? beforeAnyPause : own);
+  if (direction.is === 'back-once-found') rollBack(state, null, direction.decision);
 }
 
 /** Handles a member's signal: its report, and the details that come with it. */
@@ -69,6 +61,7 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
     alarms: _alarms,
     outage: _outage,
     accounts: _all,
+    decisions,
     ...plain
   } = rest;
   const report = asReported(state, plain, inputDigest);
@@ -76,6 +69,8 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
   if (isRescued === true) receiveRescue(state, report);
   if (isRestarted === true) receiveRestart(state, report);
   receiveOvertakenResume(state, sent);
+  const member = memberNamed(state, report.member);
+  if (member?.migrationId === report.migrationId) exchangeDecisions(state, member, decisions);
   receiveReport(state, report, Date.now());
   receiveDetails(state, { ...sent, ...report });
 }
@@ -83,9 +78,9 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
 /** An operator's pause has overtaken the rollout's resume, so the member's failure stands. */
 function receiveOvertakenResume(state: ClusterState, sent: SentMemberReport): void {
   const member = memberNamed(state, sent.member);
-  if (member?.failure.yieldsToHold !== true || member.failure.resumedMs !== sent.waiting?.sinceMs)
+  if (member?.failure.resumedMs === undefined || member.failure.resumedMs !== sent.waiting?.sinceMs)
     return;
-  const isHeld = sent.accounts?.[0]?.holds?.some((hold) => !isInherited(hold)) === true;
+  const isHeld = (sent.accounts?.[0]?.holds?.length ?? 0) > 0;
   if (isHeld && sent.seq > (member.report?.seq ?? 0)) forgetResume(member);
 }
 
@@ -125,7 +120,6 @@ export function receiveOutage(
   const member = lastReporter(state, report);
   if (member === undefined) return;
   noteDetails(member, { outage });
-  holdRepeatedStarts(state, rolloutOf(state).requestedBy);
 }
 
 /** Notes that a failed member has repeated its start. Runs before the report itself. */
@@ -183,7 +177,7 @@ export function receiveCancel(
   if (member?.migrationId !== report.migrationId) return;
   if (!noteCancel(member, cancelledMs)) return;
   const goesOn = !report.rollingBack && report.outcome === null;
-  if (goesOn && member.ordered.isBack) stopRollback(state, member);
+  if (goesOn && member.ordered.isBack) endRollback(state, member);
 }
 
 /** Notes that a member's rollback is a rescue (AVAIL-6). Runs before the report itself. */
@@ -197,8 +191,7 @@ export function receiveRescue(state: ClusterState, report: MemberReport): void {
       ? memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId) !== null
       : member.stage === 'moving' && member.migrationId === report.migrationId;
   if (!isOurs || !spendRetry(state)) return;
-  // A running rescue counts as ordered already, because sending the order would also lift its
-  // pause.
+  // A running rescue needs no order.
   const sentMs = isRunning ? Date.now() : null;
   acceptRollback(member, { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs });
 }
@@ -212,7 +205,14 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
   if (report.rollingBack) noteTurn(member, 'back');
   if (report.rollingBack || member.turn.is !== 'back') return;
   noteTurn(member, 'forward');
-  if (member.back !== null) stopRollback(state, member);
+  if (member.back !== null) endRollback(state, member);
+}
+
+/** The cancel of a member's rollback also ends the cluster's, of which it was a part. */
+function endRollback(state: ClusterState, member: Member): void {
+  const subjects = [state.subject, memberSubject(state, member)];
+  stopRollback(state, member);
+  endDecisions(state, ({ kind, subject }) => kind === 'rolled-back' && subjects.includes(subject));
 }
 
 /**

@@ -1,8 +1,11 @@
 /** The rules of next-action.ts for members that roll back to their sources. Pure. */
+import { decisionText } from '../../core/decisions/decision.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { refusalsOf } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
+import { resumeCommand } from '../../core/situation/commands.ts';
 import { waitFor } from '../shared/actions.ts';
+import { runHolds } from '../shared/decisions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { atRisk, checkAgainMs, freshCheck } from './group-risk.ts';
 import {
@@ -13,7 +16,7 @@ import {
   type Member,
   type Rollback,
 } from './members.ts';
-import { isPausedFor, goingBack, membersAt, type ClusterState } from './state.ts';
+import { decisionAbout, goingBack, isPausedFor, membersAt, type ClusterState } from './state.ts';
 
 /**
  * One at a time, the newest first. A member in progress rolls back before a member that is serving.
@@ -67,10 +70,8 @@ function outOfTurn(
 }
 
 function isPaused(state: ClusterState, { back }: Member): boolean {
-  return isPausedFor(
-    state,
-    state.controls.pauses > (back?.pauses ?? 0) ? 'earlier-rollback' : 'rollback',
-  );
+  const isLater = runHolds(state).some(({ id }) => back?.passes?.includes(id) !== true);
+  return isPausedFor(state, isLater ? 'earlier-rollback' : 'rollback');
 }
 
 function inTurn(
@@ -80,6 +81,12 @@ function inTurn(
 ): ClusterAction | null {
   if (member?.back == null) return null;
   if (isPaused(state, member) && member.back.sentMs === null) return paused;
+  const abandon = decisionAbout(state, member, 'abandoned');
+  if (abandon !== undefined) {
+    const reason = `${member.spec.member} cannot roll back: ${decisionText(abandon)}`;
+    const remedy = `run "${resumeCommand(abandon.subject, { lift: [abandon.id] })}"`;
+    return waitFor({ kind: 'failed', reason, remedy });
+  }
   const other = membersAt(state, 'moving').find((one) => one !== member);
   if (member.stage === 'soaking' && other !== undefined) {
     return goBack(other, { next: 'again', reason: 'another member is rolling back' }, nowMs);

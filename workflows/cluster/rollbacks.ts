@@ -1,5 +1,4 @@
 /** Marks members for a rollback, or withdraws that. rollback-rules.ts decides when each goes. */
-import type { Decision } from '../messages.ts';
 import { retryAfterEnd } from './member/failure.ts';
 import {
   cancelRollback,
@@ -9,21 +8,27 @@ import {
 } from './member/progress.ts';
 import { canGoBack, isGoingBack, type Member, type Rollback } from './members.ts';
 import { forgetFinalize } from './parts/finalizing.ts';
-import { areFound, turnAllBack, turnForward, turnMemberBack } from './parts/stages.ts';
-import { lastCutover, type ClusterState } from './state.ts';
+import {
+  areFound,
+  turnAllBack,
+  turnForward,
+  turnMemberBack,
+  type RequestedRollback,
+} from './parts/stages.ts';
+import { decisionAbout, lastCutover, type ClusterState } from './state.ts';
 
 /** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
 export function rollBack(
   state: ClusterState,
   name: string | null,
-  { by, reason }: Decision,
-  pauses: number = state.controls.pauses,
+  { by, reason, passes = [] }: RequestedRollback,
 ): void {
+  const decision = { by, reason, ...(passes.length > 0 && { passes }) };
   forgetFinalize(state);
-  if (name === null) turnAllBack(state, { by, reason }, pauses);
+  if (name === null) turnAllBack(state, decision);
   else turnMemberBack(state, { by, reason });
   if (name === null && !areFound(state)) return;
-  const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses };
+  const back: Rollback = { ...decision, next: 'out', sentMs: null };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
@@ -51,5 +56,7 @@ function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollb
 export function stopRollback(state: ClusterState, member: Member): void {
   cancelRollback(member);
   turnForward(state);
-  for (const other of state.members) withdrawRollback(other);
+  // Nobody has named a person's rollback of another member.
+  for (const other of state.members)
+    if (decisionAbout(state, other, 'rolled-back') === undefined) withdrawRollback(other);
 }

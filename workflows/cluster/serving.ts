@@ -1,7 +1,7 @@
 /** Receives a rollout's updates and signals. requests.ts says what each request changes. */
-import { setHandler } from '@temporalio/workflow';
+import { setHandler, uuid4 } from '@temporalio/workflow';
 
-import { isInherited, type KeptHold } from '../../core/migration/holds.ts';
+import { idsOf } from '../../core/decisions/decision.ts';
 import {
   clusterOrderSignal,
   clusterStatusQuery,
@@ -12,7 +12,7 @@ import {
   unfollowedSignal,
   type ClusterOrder,
 } from '../messages.ts';
-import { isPassed } from '../shared/gate-passes.ts';
+import { endedBy, isHeld, runHolds } from '../shared/decisions.ts';
 import { onKeptHold } from '../shared/hold-check.ts';
 import {
   onSignal,
@@ -26,6 +26,7 @@ import { takeSigned } from '../shared/signed-orders.ts';
 import { needsStore, untilDurable } from '../shared/stored-run.ts';
 import { clusterAccounts } from './accounts.ts';
 import { requestLine } from './audit-lines.ts';
+import { takeDecisions } from './decisions.ts';
 import { deletedOf } from './departure-advice.ts';
 import { askGroup, whyKept, whyNotRebuilt } from './departures.ts';
 import { askAtOnce } from './member/contact.ts';
@@ -42,17 +43,12 @@ import {
   requireSlot,
 } from './parts/fleet-link.ts';
 import { areFound, isOver, queueUntilRead } from './parts/stages.ts';
-import {
-  clusterRequests,
-  knownMember,
-  refuseIn,
-  wasPausedSince,
-  type ClusterLog,
-} from './requests.ts';
+import { clusterRequests, knownMember, refuseIn, type ClusterLog } from './requests.ts';
 import { receiveSent } from './results.ts';
 import {
   memberNamed,
   showWait,
+  undoableRollbacks,
   unreadRollout,
   type ClusterRequests,
   type ClusterState,
@@ -104,7 +100,7 @@ function signalsOf(state: ClusterState, log: ClusterLog): SignalHandler[] {
     onSignal(clusterOrderSignal, (order) => takeOrder(state, log, order)),
     onKeptHold(
       () => (state.rollout ?? unreadRollout(state)).rolloutId,
-      (hold) => takeKeptHold(state, log, hold),
+      (hold) => takeDecisions(state, [hold]),
     ),
   ];
 }
@@ -128,10 +124,10 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
       const { name, given } = request;
       // A resume that only ends a pause takes no slot, so the fleet still schedules the second
       // step.
-      const takesSlot = !state.controls.paused;
+      const takesSlot = !isHeld(state);
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
-    isPaused: () => state.controls.paused,
+    isPaused: () => isHeld(state),
     accounts: () => clusterAccounts(state),
     untilDurable: () => untilDurable(state.log, isStored),
   });
@@ -152,7 +148,7 @@ async function requireDeparted(state: ClusterState, name: string): Promise<void>
 /** Handles the cancellation of the workflow, whoever requested it. */
 export function cancelCluster(state: ClusterState, log: ClusterLog): void {
   if (state.controls.abandon !== null || isOver(state)) return;
-  const operation = { by: 'cancel', operationId: 'cancel' };
+  const operation = { by: 'cancel', operationId: uuid4() };
   takeOrder(state, log, { ...operation, order: 'abandon', reason: 'workflow cancelled' });
 }
 
@@ -172,11 +168,21 @@ export function accept(
   log: ClusterLog,
   request: PendingRequest<ClusterRequests>,
 ): void {
+  const isAtOnce = atOnce.includes(request.name);
+  log.accept(requestLine(state, request), withArrivalState(state, request), { isAtOnce });
+}
+
+/** Notes which holds a request refers to, because it may take effect after a later hold. */
+function withArrivalState(
+  state: ClusterState,
+  request: PendingRequest<ClusterRequests>,
+): typeof request {
   const { name, given } = request;
-  const { pauses } = state.controls;
-  const isAtOnce = atOnce.includes(name);
-  const noted = name === 'resume' ? { name, given: { ...given, pauses } } : request;
-  log.accept(requestLine(state, request), noted, { isAtOnce });
+  // A fleet's order ends or passes no hold.
+  if ('order' in given) return request;
+  if (name === 'rollback') return { name, given: { ...given, passes: idsOf(runHolds(state)) } };
+  if (name !== 'resume') return request;
+  return { name, given: { ...given, ends: endedBy(state, given, undoableRollbacks(state)) } };
 }
 
 /**
@@ -189,10 +195,11 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   takeSigned(state, order);
   allowOverrides(state, order.site?.allow);
   const isNewSlot = (order.slotMs ?? 0) > state.fleet.slotMs;
+  takeDecisions(state, order.decisions);
   if (isNewSlot) takeSlot(state);
   oweReport(state, order.slotMs);
   state.news += 1;
-  if (isOver(state) || !isNew(state, order)) return;
+  if (isOver(state) || order.order === 'decide' || !isNew(state, order)) return;
   // A fleet repeats the approval of its wave, which was given for other members.
   if (order.order === 'approve' && state.fleet.isAmended) return;
   // A resume for a lost slot was sent to end a pause, before the fleet learned of the failure. A
@@ -203,9 +210,6 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
     takeSlot(state);
-  } else if (order.order === 'passGate') {
-    const given = { ...order.pass, operationId: `fleet/${order.pass.gate}` };
-    if (!isPassed(state, given.gate)) accept(state, log, { name: 'passGate', given });
   } else if (order.order === 'give-up') {
     noteSkippedInFleet(state);
     if (deletedOf(state).length > 0) requestDrop(state, order.by);
@@ -213,8 +217,6 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
     accept(state, log, { name: 'rollback', given: { ...order, member: null } });
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });
-  else if (order.order === 'resume' && wasPausedSince(state, order.requestedMs))
-    accept(state, log, { name: 'resume', given: { ...order, liftsOnlyOwn: true } });
   else accept(state, log, { name: order.order, given: { atMs: Date.now(), ...order } });
 }
 
@@ -222,16 +224,4 @@ function takeSlot(state: ClusterState): void {
   grantSlot(state);
   // The next report to the fleet must no longer show the wait for a slot.
   if (state.waiting?.kind === 'slot') showWait(state, null);
-}
-
-/** Applies the hold as the original pause request, so that it counts once if both arrive. */
-export function takeKeptHold(state: ClusterState, log: ClusterLog, hold: KeptHold): void {
-  const { kind: _kind, ...request } = hold;
-  // The resume may have lifted the fleet's hold since the store was read.
-  if (isInherited(hold) && isResumePending(state)) return;
-  takeOrder(state, log, { ...request, order: 'pause' });
-}
-
-export function isResumePending({ log }: ClusterState): boolean {
-  return log.lines.some(({ request }) => request?.name === 'resume');
 }

@@ -6,6 +6,7 @@ import { withoutOutput } from '../../core/text/without-output.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import { waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { standingFreezes } from '../shared/hold-check.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import type { ClusterAction } from './action.ts';
@@ -86,8 +87,7 @@ export function showCluster(state: ClusterState): () => boolean {
     if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    const isPaused =
-      state.controls.paused && !isOver(state) && (waiting?.kind ?? 'member') === 'member';
+    const isPaused = isHeld(state) && !isOver(state) && (waiting?.kind ?? 'member') === 'member';
     const { attention } = state.log.problem === null ? attentionOf(state) : {};
     const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };

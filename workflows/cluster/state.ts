@@ -2,9 +2,11 @@
  * The state of a cluster rollout. It is plain JSON, and checkpoint.ts says which of it outlives
  * the workflow. Any file may read it, but each part is changed only by the file of its type.
  */
-import type { GatePass } from '../../core/gates/gates.ts';
+import type { Decision, StandingKind } from '../../core/decisions/decision.ts';
+import { standingOf, type Ledger } from '../../core/decisions/ledger.ts';
+import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { isSpared } from '../../core/migration/compaction.ts';
-import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
+import { holdKindOf, holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
@@ -16,10 +18,12 @@ import type {
   MemberOrder,
   MemberReport,
   MigrateClusterRequest,
+  Passing,
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import { runHolds } from '../shared/decisions.ts';
 import type { PassRequest } from '../shared/gate-passes.ts';
 import { Gates } from '../shared/gate-rules.ts';
 import { Freezes } from '../shared/hold-check.ts';
@@ -48,15 +52,11 @@ export interface ClusterRequests {
   pause: object;
   /** Ends a pause, and retries what failed, as a new migration if the old one has ended. */
   resume: Lifting & {
-    /** The pause count at the time of the request. A later pause takes precedence. */
-    readonly pauses?: number;
     /** Its second step begins without a slot of its fleet. */
     readonly takesSlot?: boolean;
-    /** It is part of its fleet's rollback, which waits for a member's own pause. */
-    readonly keepsMemberPauses?: true;
   };
-  /** Starts the workflow of this member again, if it has none. It lifts no pause. */
-  continuePart: { readonly part: string };
+  /** Starts the workflow of this member again, if it has none. */
+  continuePart: { readonly part: string } & Pick<Lifting, 'lift'>;
   approve: object;
   allow: Allowance;
   /** Lets the run pass this gate from now on. */
@@ -65,13 +65,11 @@ export interface ClusterRequests {
   /** Leaves the member where it is. It must not be in progress, or must have left its group. */
   skip: { readonly member: string; readonly departed?: boolean };
   /** One member, or (null) all that have moved, the newest first. */
-  rollback: {
+  rollback: Passing & {
     readonly member: string | null;
     readonly reason: string;
     /** If no member can be rolled back, the rollout ends instead of refusing. */
     readonly endsIfNone?: boolean;
-    /** When its fleet was asked to roll back. A newer pause of the cluster delays the rollback. */
-    readonly requestedMs?: number;
   };
   /** Replaces the list of members, after the group's membership has changed. */
   amend: { readonly members: readonly RolloutMember[] };
@@ -82,6 +80,8 @@ export interface ClusterRequests {
 }
 
 export class ClusterState {
+  /** Its workflow id. */
+  readonly subject: string;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   readonly startedMs: number;
@@ -94,6 +94,9 @@ export class ClusterState {
   /** The wait that a status shows. */
   readonly waiting: RolloutWaiting | null = null;
   readonly window: WindowState | null = null;
+
+  /** Changed in decisions.ts. */
+  decisions: Ledger = [];
 
   // Changed in parts/.
   readonly stages: Readonly<Stages> = new Stages();
@@ -112,7 +115,6 @@ export class ClusterState {
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   readonly freezes: Readonly<Freezes> = new Freezes();
   readonly gates: Readonly<Gates> = new Gates();
-  passedGates: readonly GatePass[] = [];
   /** What has been notified. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
     events: {},
@@ -129,6 +131,7 @@ export class ClusterState {
   constructor(request: MigrateClusterRequest, nowMs: number) {
     const { rollout, coordinator, resume } = request;
     this.request = request;
+    this.subject = clusterWorkflowId(clusterNameOf(this));
     this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.controls = new Controls(request);
@@ -302,6 +305,7 @@ export function retriedByResume(state: ClusterState): Member[] {
   const isAboutToEnd = rollsBackAll(state);
   return membersAt(state, 'failed', 'rolled-back').filter((member) => {
     if (isAboutToEnd && member.stage === 'rolled-back') return false;
+    if (lastingRollback(state, member) !== undefined) return false;
     const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);
     const isInTheWay = isLeftOpen && !isOpen(member);
     return back.length === 0 || back.includes(member) || isInTheWay;
@@ -317,7 +321,38 @@ export function lastReporter(
   return member?.report?.seq === seq && member.migrationId === migrationId ? member : undefined;
 }
 
-/** A fleet's emergency stop reaches its clusters as a pause. */
-export function isPausedFor({ controls }: ClusterState, action: HeldAction): boolean {
-  return controls.paused && holdsBack('pause', action);
+export function isPausedFor(state: ClusterState, action: HeldAction): boolean {
+  return runHolds(state).some((hold) => holdsBack(holdKindOf(hold), action));
+}
+
+export function memberSubject(state: ClusterState, { spec }: Member): string {
+  return replicaWorkflowId({ cluster: clusterNameOf(state), member: spec.member });
+}
+
+export function decisionAbout<Kind extends StandingKind>(
+  state: ClusterState,
+  member: Member,
+  kind: Kind,
+): Decision<Kind> | undefined {
+  return standingOf(state.decisions, kind, memberSubject(state, member));
+}
+
+/** A person's rollback of the member that has ended. Only a resume that names it undoes it. */
+export function lastingRollback(state: ClusterState, member: Member): Decision | undefined {
+  const isBack = member.stage === 'rolled-back' || member.report?.outcome === 'rolled-back';
+  const isLeft = isBack && member.stage !== 'skipped' && !rollsBackAll(state);
+  return isLeft ? decisionAbout(state, member, 'rolled-back') : undefined;
+}
+
+export function undoableRollbacks(state: ClusterState): string[] {
+  return state.members.flatMap((one) => lastingRollback(state, one)?.id ?? []);
+}
+
+export function isFleetRollback({ kind, subject }: Decision): boolean {
+  return kind === 'rolled-back' && subject.startsWith('fleet/');
+}
+
+/** Whether its fleet rolls back, and this cluster's turn has not come. */
+export function awaitsTurn(state: ClusterState): boolean {
+  return state.fleet.needsSlot && !rollsBackAll(state) && state.decisions.some(isFleetRollback);
 }

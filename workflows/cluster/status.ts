@@ -1,7 +1,9 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { resumeCommand } from '../../core/situation/commands.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { isHeld, runHolds } from '../shared/decisions.ts';
 import { shownGates } from '../shared/gate-rules.ts';
 import { shownAccounts } from './accounts.ts';
 import { attentionOf } from './attention.ts';
@@ -15,11 +17,21 @@ import {
   memberStatus,
 } from './members.ts';
 import { isOver, outcomeOf, rollsBackAll } from './parts/stages.ts';
-import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
+import {
+  goingBack,
+  isChecked,
+  membersAt,
+  retriedByResume,
+  rolloutOf,
+  stageOf,
+  undoableRollbacks,
+  type ClusterState,
+} from './state.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { order, refusals } = state.checks;
-  const { paused, bytesPerSecond } = state.controls;
+  const { bytesPerSecond } = state.controls;
+  const [heldBy] = runHolds(state);
   const { missing } = state.log;
   if (state.rollout === null && missing) throw new Error(`${missing.reason}. ${missing.remedy}`);
   return {
@@ -29,8 +41,8 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     order: [...order],
     waiting: shownWait(state),
     refusals: [...refusals],
-    paused,
-    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
+    paused: heldBy !== undefined,
+    ...(heldBy && { heldBy }),
     accounts: shownAccounts(state),
     bytesPerSecond,
     actions: actionsOf(state),
@@ -62,7 +74,12 @@ function shownWait(state: ClusterState): RolloutWaiting | null {
 export function stoppedRemedy(state: ClusterState): string {
   const skip = membersAt(state, 'failed', 'rolled-back').some(canBeSkipped) ? 'skip it, ' : '';
   const back = state.members.some(canGoBack) ? 'roll back, ' : '';
-  return `resume to try again, ${skip}${back}or abandon`;
+  const lift = retriedByResume(state).length === 0 ? undoableRollbacks(state) : [];
+  const again =
+    lift.length === 0
+      ? 'resume to try again'
+      : `migrate it again with "${resumeCommand(state.subject, { lift })}"`;
+  return `${again}, ${skip}${back}or abandon`;
 }
 
 function refusalOf(state: ClusterState): Pick<ClusterStatus, 'finalizeRefusal'> {
@@ -127,7 +144,7 @@ export function mayDecline(state: ClusterState): boolean {
 function actionsOf(state: ClusterState): string[] {
   if (isOver(state) || state.controls.abandon !== null) return [];
   const { members } = state;
-  const { paused } = state.controls;
+  const paused = isHeld(state);
   const isUndecided = membersAt(state, 'failed', 'rolled-back').length > 0;
   const needsResume =
     paused || isUndecided || state.fleet.needsSlot || members.some(isWaitingPaused);

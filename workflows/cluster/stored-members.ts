@@ -21,7 +21,7 @@ import { areFound, endPreflight, rollsBackAll } from './parts/stages.ts';
 import type { Takeover } from './parts/takeover.ts';
 import { noteTransfer } from './parts/transfer.ts';
 import { rollBack } from './rollbacks.ts';
-import { lastCutover, memberNamed, membersAt, type ClusterState } from './state.ts';
+import { decisionAbout, lastCutover, memberNamed, membersAt, type ClusterState } from './state.ts';
 import { mostStepDowns } from './step-downs.ts';
 
 export function storedMember(state: ClusterState, member: Member): KeptMember {
@@ -83,7 +83,10 @@ export function restoreMembers(state: ClusterState): void {
  */
 export function staysBack(state: ClusterState, member: Member): boolean {
   const { migrationId, report, spec } = member;
-  if (state.takeover.isRetried || rollsBackAll(state) || isOpen(member)) return false;
+  if (rollsBackAll(state) || isOpen(member)) return false;
+  // `obeyRollbacks` leaves it so.
+  if (decisionAbout(state, member, 'rolled-back') !== undefined) return true;
+  if (state.takeover.isRetried) return false;
   // A migration that had changed nothing has left no record.
   const isBack =
     report?.outcome === 'rolled-back' || (migrationId === null && member.stage === 'pending');

@@ -32,10 +32,11 @@ import { clusterActions } from './actions.ts';
 import { clusterLine } from './audit-lines.ts';
 import { begin, firstState } from './beginning.ts';
 import { checkpointOf, foundOf, readStored, type Found } from './checkpoint.ts';
+import { endDecisions } from './decisions.ts';
 import { watchDepartures } from './departures.ts';
 import { endedMember } from './ended-members.ts';
 import { finalizeQuestion, soakQuestion } from './gates.ts';
-import { heldActionOf, holdQuestion } from './kept-holds.ts';
+import { heldActionOf, holdQuestion } from './hold-question.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
 import { isOpen } from './members.ts';
@@ -72,7 +73,7 @@ async function migrate(
   const outbox = new Outbox();
   const migrations = new MemberMigrations(state, outbox);
   const run = { state, migrations, log, isReadingWindow: false };
-  const holdCheck = new HoldCheck(state, holdQuestion(state, log));
+  const holdCheck = new HoldCheck(state, holdQuestion(state));
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isNotified = notifyAbout(state);
@@ -121,6 +122,8 @@ async function migrate(
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
+  // A fleet may start the cluster again under the same id, which is then a new run.
+  if (outcome !== 'abandoned') endDecisions(state, () => true);
   const why = reason === null ? '' : `: ${reason}`;
   const { rolloutId: id } = state.rollout ?? unreadRollout(state);
   log.add({

@@ -1,11 +1,11 @@
 /** What a fleet says of itself and its clusters, for its situation (core/situation/). Pure. */
-import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
-import { unknownAuthor } from '../../core/migration/holds.ts';
+import { unknownAbandon } from '../../core/decisions/decision.ts';
+import { clusterWorkflowId } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
-import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
+import { decidedOf, isHeld, noteworthy, pauseAdvice, runHolds } from '../shared/decisions.ts';
 import type { FleetCluster } from './clusters.ts';
-import { isHeld } from './parts/controls.ts';
-import { areFound, clustersAt, isResumed, type FleetState } from './state.ts';
+import { rollbackRecordOf } from './decisions.ts';
+import { areFound, clustersAt, isResumed, rollbackOf, type FleetState } from './state.ts';
 
 /** Limits the accounts, so that a status stays below a few tens of kB. */
 const mostAccounts = 200;
@@ -17,8 +17,7 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   const isWhole = areFound(state);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
   // A failed cluster rolls back in its turn, so it needs no resume either.
-  const awaitsTurn = ({ rollingBack }: FleetCluster) =>
-    state.controls.rollback !== null && !rollingBack;
+  const awaitsTurn = ({ rollingBack }: FleetCluster) => rollbackOf(state) !== null && !rollingBack;
   const parts = clusters
     .toSorted((a, b) => urgency(b) - urgency(a))
     .flatMap((one) => clusterAccounts(one, one.retry || awaitsTurn(one)));
@@ -40,8 +39,9 @@ export function ownAccount(state: FleetState): Account {
   const { request, storing, startedMs } = state;
   const { abandon } = state.controls;
   return {
-    subject: fleetWorkflowId(request.fleet),
-    ...(storing.stage !== 'reading' && { holds: holdsOf(state.controls) }),
+    subject: state.subject,
+    ...(storing.stage !== 'reading' && { holds: runHolds(state) }),
+    ...decidedOf(state),
     ...(abandon && { abandon }),
     // A scheduled run counts from when it was due, which may be long before its start.
     ...(request.dueMs === undefined && { startedMs: storing.firstStartedMs ?? startedMs }),
@@ -56,8 +56,10 @@ function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] 
   const { cluster, standing, absent, report, accounts = [] } = member;
   if (standing === 'ended' || standing === 'foreign') return [];
   const subject = clusterWorkflowId(cluster);
-  const { holds = [], abandon = unknownAuthor } =
-    accounts.find((one) => one.subject === subject) ?? {};
+  const reported = accounts.find((one) => one.subject === subject);
+  const { holds = [], abandon = unknownAbandon(subject) } = reported ?? {};
+  const [back] = rollbackRecordOf(member);
+  const decided = absent ? back && [back] : reported?.decided;
   const isAbandoned = absent && report?.outcome === 'abandoned';
   const isKnown = absent
     ? report?.outcome === 'rolled-back' || member.rolledBack !== undefined
@@ -67,6 +69,8 @@ function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] 
     // A cluster's pause ends with its workflow.
     ...(isKnown && { holds: absent ? [] : holds }),
     ...(isAbandoned && { abandon }),
+    ...(decided && { decided }),
+    ...(back && { staysBack: back.id }),
     ...(standing === 'failed' && !retry && !member.rolledBack && { hasFailed: true }),
   };
   // A failure whose retry only waits for a slot needs no further resume.

@@ -24,7 +24,7 @@ import {
 } from './parts/queue.ts';
 import { addEffect, countEnded } from './parts/tally.ts';
 import { noteWave } from './parts/waves.ts';
-import { takeKeptHold, type FleetRun } from './requests.ts';
+import type { FleetRun } from './requests.ts';
 import { endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
 import {
   clusterNamed,
@@ -33,6 +33,8 @@ import {
   leaveOut,
   noteEnded,
   notify,
+  rollbackOf,
+  sendApproval,
   sendOrder,
   skipCandidate,
   wavesOf,
@@ -55,12 +57,16 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const { fresh, startedMs } = await untilStored(state, () =>
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs, ...origin }),
     );
-    await readStored(state, (hold) => takeKeptHold(state, log, hold));
-    // A start line after the end would say that the abandon was undone.
+    await readStored(state);
+    // A start line would say that the abandon was undone.
     if (state.controls.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
+    if (resume?.lift?.length)
+      log.add(
+        fleetLine(state, { by: resume.by, action: 'resume', reason: '', key: resume.operationId }),
+      );
   },
 
   /**
@@ -74,7 +80,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       clusters,
       runs.filter((one) => one.state === 'running'),
     );
-    await rollouts.adopt(running.map((one) => add(state, one)));
+    await rollouts.coordinate(running.map((one) => add(state, one)));
     state.opening =
       next === null
         ? { is: 'adopted', settledMs: Date.now() + firstReportsMs, lostFrom: 0 }
@@ -215,7 +221,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       member.standing = 'under-way';
       nameSlot(member);
       sendOrder(state, member, { order: 'next-step' });
-      if (member.isUnapproved) sendOrder(state, member, { order: 'approve' });
+      if (member.isUnapproved) sendApproval(state, member);
       member.isUnapproved = undefined;
     }
   },
@@ -231,7 +237,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 
   async 'roll-back'({ state, rollouts }, { clusters }) {
-    const reason = state.controls.rollback?.reason ?? '';
+    const { reason = '', by: onBehalfOf = state.subject } = rollbackOf(state) ?? {};
     const ours = clustersNamed(state, clusters).filter(({ standing }) => standing !== 'foreign');
     for (const member of clustersAt(state, 'foreign')) {
       endCluster(state, member, { outcome: 'skipped', reason: member.reason });
@@ -242,13 +248,13 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         const changes = { rollingBack: true, retry: false, counts: false, standing: 'under-way' };
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
-        // A cluster that has failed, or was paused until its turn, also needs a resume. Only the
+        // A cluster that has failed, or may be about to, also needs a resume. Only the
         // resume then names the slot, because the report that answers the rollback order may still
         // show the failure.
         const needsResume = isAgain || standing === 'under-way';
         if (!needsResume) nameSlot(member);
         // A run that is newly started knows of no rollback, and an operator may have cancelled it.
-        sendOrder(state, member, { order: 'rollback', reason });
+        sendOrder(state, member, { order: 'rollback', reason, onBehalfOf });
         if (needsResume) resumeInSlot(state, member);
       }),
     );

@@ -8,12 +8,21 @@ import { answerCommand } from '../../core/situation/commands.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import type { Attention, RolloutWaiting } from '../messages.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { adviceFor } from '../shared/problems.ts';
 import { holdAdvice } from './accounts.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
-import { isHeld } from './parts/controls.ts';
 import { rolledBackRemedy } from './results.ts';
-import { clustersAt, deadlineMsOf, isResumed, notify, type FleetState } from './state.ts';
+import {
+  clustersAt,
+  deadlineMsOf,
+  isResumed,
+  notify,
+  pauseOf,
+  rollbackOf,
+  stopOf,
+  type FleetState,
+} from './state.ts';
 
 export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
   const { cluster, standing, report, retry, stall, heardMs } = member;
@@ -27,7 +36,7 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
   }
   if (report?.departed !== undefined) return report.attention;
   if (standing === 'failed') {
-    if (retry || (state.controls.rollback !== null && !member.rollingBack)) return undefined;
+    if (retry || (rollbackOf(state) !== null && !member.rollingBack)) return undefined;
     if (member.rolledBack !== undefined) {
       const next = `quorumshift fleet skip ${fleet} ${cluster}`;
       const remedy = rolledBackRemedy(state, member);
@@ -50,7 +59,7 @@ function stallOf(state: FleetState, member: FleetCluster): Attention | null {
   const { fleet } = state.request;
   const sinceMs = stall?.sinceMs ?? heardMs;
   // A rollback pauses the clusters until their turn.
-  if (isHeld(state) || (state.controls.rollback !== null && !rollingBack)) return null;
+  if (isHeld(state) || (rollbackOf(state) !== null && !rollingBack)) return null;
   if (standing === 'foreign' && reason !== null) {
     const next = `quorumshift cluster status ${cluster}`;
     const remedy = `end that rollout, which "${next}" shows, or run "quorumshift fleet skip ${fleet} ${cluster}"`;
@@ -83,7 +92,7 @@ export function noteStalls(state: FleetState, nowMs: number): void {
     subject.stall = { ...subject.stall, isNotified: true };
     notify(state, 'waiting', `The fleet ${state.request.fleet} waits: ${text}`);
   };
-  const pause = state.controls.paused && state.controls.stopped === null ? holdAdvice(state) : null;
+  const pause = pauseOf(state) !== null && stopOf(state) === null ? holdAdvice(state) : null;
   note(state.asked, pause && `${pause.reason} (run "${pause.next}")`);
   for (const member of state.clusters) {
     // The cluster is about to be skipped, and the skip is notified instead.

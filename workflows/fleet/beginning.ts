@@ -7,6 +7,7 @@ import { Outbox } from '../shared/outbox.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';
 import { checkpointOf, stateFrom, storedFleet, type Found } from './checkpoint.ts';
+import { takeDecisions } from './decisions.ts';
 import { applyLogged, serveFleet, type FleetLog, type FleetRun } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
 import { signalInBatches } from './signal-batches.ts';
@@ -20,6 +21,7 @@ export function begin(
     ? stateFrom(argument, found, Date.now())
     : new FleetState(argument, Date.now());
   takeSigned(state, argument);
+  takeDecisions(state, argument.decisions);
   const log: FleetLog = new AuditLog(
     state,
     (asked) => applyLogged(state, asked),

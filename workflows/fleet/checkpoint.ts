@@ -4,34 +4,24 @@
  */
 import { workflowInfo } from '@temporalio/workflow';
 
-import type { Hold, KeptHold } from '../../core/migration/holds.ts';
 import { standingTerms } from '../../core/migration/overrides.ts';
 import { without } from '../../core/without.ts';
 import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptFleet } from '../../schemas/checkpoint/kept-run.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
-import { addPasses, passesOf } from '../shared/gate-passes.ts';
-import { holdsOf } from '../shared/holds.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import {
   needsStore,
-  noteHeld,
   noteRead,
   noteRestored,
   wasRequested,
+  type StoredRun,
 } from '../shared/stored-run.ts';
 import { cut, pack, unpack, type FleetCluster, type PackedCluster } from './clusters.ts';
-import {
-  beginLifting,
-  requestAbandon,
-  restoreFleetHolds,
-  restorePauseCount,
-  restoreRollback,
-  restoreTerms,
-  throttleTo,
-} from './parts/controls.ts';
+import { takeDecisions } from './decisions.ts';
+import { requestAbandon, restoreTerms, throttleTo } from './parts/controls.ts';
 import { addSkips } from './parts/queue.ts';
 import { addEffect, noteSeen } from './parts/tally.ts';
 import { approveWaves } from './parts/waves.ts';
@@ -46,13 +36,8 @@ const mostNeedy = 100;
 export function checkpointOf(state: FleetState): FleetCheckpoint {
   const { request, controls } = state;
   const { fleet, rolloutId, snapshot, policy, requestedBy, dueMs, searchAttributes = [] } = request;
-  const { pauses, rollbackMs } = controls;
-  const holds = holdsOf(controls);
   return {
     ...storedFleet(state).run,
-    ...(holds.length > 0 && { holds }),
-    pauses,
-    ...(rollbackMs !== undefined && { rollbackMs }),
     failed: failuresOf(state),
     ...inFlightOf(state),
     needsStore: needsStore(state),
@@ -63,9 +48,9 @@ export function checkpointOf(state: FleetState): FleetCheckpoint {
 }
 
 /** The checkpoint as a resume needs it. A resume retries the failures. */
-export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
+export function storedFleet(state: FleetState): StoredRun & { run: KeptFleet } {
   const { request, signed, clusters, stored, tally, waves } = state;
-  const { bytesPerSecond, isLimitRemoved, rollback, liftsAll, resumedMs = 0 } = state.controls;
+  const { bytesPerSecond, isLimitRemoved } = state.controls;
   const named = (isMeant: (one: FleetCluster) => unknown): string[] =>
     clusters.filter(isMeant).map(({ cluster }) => cluster);
   const rollingBack = named((one) => one.rollingBack);
@@ -76,23 +61,19 @@ export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
     kind: 'fleet',
     ...(signed && { signed }),
     site: standingTerms(state.controls),
-    ...passesOf(state),
     bytesPerSecond,
     isLimitRemoved,
-    rollback,
     skipped: state.queue.skip,
     begunWaves: Math.max(waves.announced, stored.begunWaves),
     rollingBack: rollingBack.length > 0 ? rollingBack : stored.rollingBack,
     approvedWaves: waves.approved,
+    approvers: waves.approvers,
     finalizing: [...new Set([...finalizing, ...named((one) => one.finalize)])],
     retried,
-    ...((state.controls.isLifting || retried.length > 0) && {
-      resume: { liftsAll, atMs: resumedMs },
-    }),
     ...(!tally.lacksDowntimes && { downtimeMs: tally.effect.downtimeMs ?? null }),
     hasSoaked: tally.hasSoaked,
   };
-  return { id: request.rolloutId, run };
+  return { id: request.rolloutId, run, decisions: state.decisions };
 }
 
 /** The clusters that have ended as failures. One that still runs reports its failure again. */
@@ -113,7 +94,15 @@ export interface Found extends Omit<FleetState, (typeof lasting)[number] | 'clus
   readonly clusters: readonly PackedCluster[];
 }
 
-const lasting = ['request', 'controls', 'stored', 'inbox', 'operationIds', 'signed'] as const;
+const lasting = [
+  'request',
+  'controls',
+  'decisions',
+  'stored',
+  'inbox',
+  'operationIds',
+  'signed',
+] as const;
 
 export function foundOf(state: FleetState): Found {
   const { clusters, queue } = state;
@@ -148,15 +137,12 @@ export function stateFrom(
 }
 
 /** This workflow's own requests are newer than the stored ones, and take precedence. */
-export async function readStored(
-  state: FleetState,
-  takeKept: (hold: KeptHold) => void,
-): Promise<void> {
+export async function readStored(state: FleetState): Promise<void> {
   const { storing, request } = state;
   if (storing.stage !== 'reading') return;
   const name = { subject: workflowInfo().workflowId, id: request.rolloutId };
   const recalled = await untilStored(state, () => storeCalls().recallRun(name));
-  const { past, kept: stored, version, keptHolds = [] } = recalled;
+  const { past, kept: stored, version, decisions } = recalled;
   const isNeeded = needsStore(state);
   noteRead(state, { version, firstStartedMs: past?.firstStartedMs });
   const hasDowntimes = stored?.kind === 'fleet' && stored.downtimeMs !== undefined;
@@ -165,36 +151,23 @@ export async function readStored(
   const ownLimit = wasRequested(state, 'throttle') && { bytesPerSecond, isLimitRemoved };
   if (isNeeded && stored?.kind === 'fleet' && past?.endedMs == null)
     restore(state, { ...stored, ...ownLimit });
-  if (isNeeded) restoreHolds(state, past?.holds ?? []);
-  for (const kept of keptHolds) takeKept(kept);
+  takeDecisions(state, decisions);
 }
 
 /** Restores the rollout after a continue-as-new, a handover or a resume. */
 function restore(state: FleetState, kept: KeptFleet): void {
-  const { begunWaves, approvedWaves = 0, resume, downtimeMs } = kept;
+  const { begunWaves, approvedWaves = 0, downtimeMs } = kept;
   restoreTerms(state, kept.site);
-  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
   throttleTo(state, kept.bytesPerSecond, kept.isLimitRemoved);
-  restoreHolds(state, kept.holds ?? []);
-  restorePauseCount(state, kept.pauses ?? 0);
-  if (kept.rollback !== null) restoreRollback(state, kept.rollback, kept.rollbackMs);
   addSkips(state, kept.skipped);
-  approveWaves(state, Math.max(begunWaves, approvedWaves));
+  approveWaves(state, Math.max(begunWaves, approvedWaves), kept.approvers);
   const { rollingBack, finalizing = [], retried = [] } = kept;
   const failed = { ...kept.failed, ...state.stored.failed };
   state.stored = { begunWaves, rollingBack, finalizing, retried, failed };
   if (kept.hasSoaked === true) noteSeen(state, 'hasSoaked');
   if (downtimeMs === undefined) noteSeen(state, 'lacksDowntimes');
   else if (downtimeMs !== null) addEffect(state, { downtimeMs });
-  if (resume === undefined) return;
-  beginLifting(state, resume);
-  noteHeld(state);
-}
-
-function restoreHolds(state: FleetState, holds: readonly Hold[]): void {
-  for (const hold of holds.toReversed()) restoreFleetHolds(state, hold, holds);
-  if (holds.length > 0) noteHeld(state);
 }
 
 /** A resume would start a cluster again that has ended as a failure, and an upgrade does not. */

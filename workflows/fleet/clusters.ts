@@ -8,7 +8,7 @@ import type {
   ClusterOrder,
   ClusterReport,
   ClusterStage,
-  Decision,
+  Reasoned,
   SentClusterReport,
 } from '../messages.ts';
 import type { Unsigned } from '../shared/children.ts';
@@ -65,7 +65,7 @@ export class FleetCluster {
   /** An operator has resumed it after a failure, and it has not been sent the order. */
   isRetried?: true | undefined;
   /** A person has rolled it back, so only a resume that names it migrates it again. */
-  rolledBack?: Decision | undefined;
+  rolledBack?: Reasoned | undefined;
   /** Its members have refused that order (CUT-19). */
   hasRefused?: true | undefined;
   /** The id (a time) of its slot. Orders carry it, and later reports echo it. Absent if none. */
@@ -208,6 +208,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
     accounts,
     hasGivenUp: _given,
     rollback: _rollback,
+    decisions: _decisions,
     ...report
   } = sent;
   const { seq } = report;

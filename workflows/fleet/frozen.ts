@@ -1,14 +1,15 @@
 /** Which clusters of a fleet a freeze keeps from beginning, and for how long (OPS-21). Pure. */
 import type { RunFreeze } from '../../core/migration/freezes.ts';
 import { holdsBack } from '../../core/migration/hold-table.ts';
-import { freezeEndMs, type HoldQuestion, standingFreezes } from '../shared/hold-check.ts';
-import { isHeld } from './parts/controls.ts';
+import { isHeld } from '../shared/decisions.ts';
+import { freezeEndMs, standingFreezes, type HoldQuestion } from '../shared/hold-check.ts';
 import type { Candidate } from './parts/queue.ts';
 import { noteFrozen } from './parts/waves.ts';
 import {
   clustersAt,
   deadlineMsOf,
   hasSpentBudget,
+  rollbackOf,
   waveNumber,
   wavesOf,
   type FleetState,
@@ -38,7 +39,7 @@ export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
   const isDue = state.waves.approved > number && nowMs < deadlineMsOf(state);
-  const isHalted = isHeld(state) || state.controls.rollback !== null || hasSpentBudget(state);
+  const isHalted = isHeld(state) || rollbackOf(state) !== null || hasSpentBudget(state);
   if (wave === undefined || !isDue || isHalted) return [];
   const freezeOf = freezeFinder(state, nowMs);
   return state.queue.candidates.flatMap((candidate) => {

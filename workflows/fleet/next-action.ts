@@ -13,7 +13,7 @@
  * isHeld            it is paused                         wait                 unchanged
  *                   it is stopped                        wait                 stopped
  * toRollBack        a rollback was requested             roll-back            rolling-back
- * toRestart         a lost cluster may have a node down  restart              unchanged
+ * toRestart         a cluster has lost its workflow      restart              unchanged
  * toGoOn            another rollout keeps a cluster      give-up              unchanged
  * toFinalize        a wave has soaked (`per-wave`)       finalize             unchanged
  * toRetry           a failed cluster was resumed         retry                unchanged
@@ -34,18 +34,19 @@ import type { ActionOf } from '../shared/actions.ts';
 import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
 import { freezeFinder, freezeTimes, passedOver, skipFrozenMs, type PassedOver } from './frozen.ts';
-import { isHeldFor } from './parts/controls.ts';
 import type { Candidate } from './parts/queue.ts';
 import {
   clustersAt,
   countsOf,
   deadlineMsOf,
-  type FleetState,
   hasSpentBudget,
+  isHeldFor,
   isWaveApproved,
   lacksCanary,
+  rollbackOf,
   waveNumber,
   wavesOf,
+  type FleetState,
 } from './state.ts';
 
 /** See actions.ts. */
@@ -104,7 +105,7 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
     toAdoptLost(state) ??
     toEnd(state, nowMs) ??
     toAsk(state, nowMs) ??
-    (isHeldFor(state, state.controls.rollback === null ? 'begin' : 'earlier-rollback')
+    (isHeldFor(state, rollbackOf(state) === null ? 'begin' : 'earlier-rollback')
       ? null
       : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
   );
@@ -132,7 +133,7 @@ function toAdoptLost({ opening }: FleetState): FleetAction | null {
 function toEnd(state: FleetState, nowMs: number): FleetAction | null {
   if (state.clusters.length > 0) return null;
   const { finalized, rolledBack } = countsOf(state);
-  if (state.controls.rollback !== null) {
+  if (rollbackOf(state) !== null) {
     const isBack = finalized === 0 && !state.tally.hasPartlyMoved;
     return { do: 'end', outcome: isBack ? 'rolled-back' : 'partly' };
   }
@@ -155,7 +156,7 @@ function silentUntilMs({ standing, heardMs, absent }: FleetCluster): number {
 }
 
 function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
-  if (state.controls.rollback !== null)
+  if (rollbackOf(state) !== null)
     return toRollBack(state) ?? toRestart(state) ?? toResumeDown(state);
   const restart = toRestart(state);
   if (restart !== null) return restart;
@@ -187,11 +188,15 @@ function toSkipFrozen(state: FleetState, nowMs: number): FleetAction | null {
 }
 
 /**
- * Restarts lost clusters that may have a node down, regardless of any limit (AVAIL-5). Such a
- * cluster counts as in progress until the member serves, and then waits for a slot.
+ * Restarts lost clusters that may have a node down (AVAIL-5) or that were soaking, regardless of
+ * any limit. Such a cluster counts as in progress until its members serve. It needs a slot before
+ * it stops another.
  */
 function toRestart(state: FleetState): FleetAction | null {
-  const lost = clustersAt(state, 'failed').filter(({ retry, mayBeDown }) => retry && mayBeDown);
+  const lost = clustersAt(state, 'failed').filter(
+    ({ retry, mayBeDown, absent, lost: times }) =>
+      retry && (mayBeDown === true || (absent && times > 0)),
+  );
   if (lost.length === 0) return null;
   return toReadMachines(state, lost) ?? { do: 'restart', clusters: namesOf(lost) };
 }

@@ -1,8 +1,10 @@
 /** The requests that operators may send to a fleet rollout. */
-import { setHandler } from '@temporalio/workflow';
+import { setHandler, uuid4 } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { authored, holdLineKey, type Hold, type KeptHold } from '../../core/migration/holds.ts';
+import { decisionOf, idsOf, liftOf, type Hold } from '../../core/decisions/decision.ts';
+import { standingOf } from '../../core/decisions/ledger.ts';
+import { clusterWorkflowId } from '../../core/ids.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import {
   clusterReportSignal,
@@ -10,10 +12,10 @@ import {
   partGoneSignal,
   signedOrdersSignal,
 } from '../messages.ts';
-import type { AuditLog } from '../shared/audit-log.ts';
-import { addPasses, requireGate } from '../shared/gate-passes.ts';
+import { actionOf, type AuditLog } from '../shared/audit-log.ts';
+import { endedBy, isHeld, requireNamed, requireRoom, runHolds } from '../shared/decisions.ts';
+import { passOf, requireGate } from '../shared/gate-passes.ts';
 import { onKeptHold } from '../shared/hold-check.ts';
-import { requireNamed } from '../shared/holds.ts';
 import {
   onSignal,
   postpone,
@@ -23,26 +25,19 @@ import {
 } from '../shared/inbox.ts';
 import {
   applyRequest,
-  isNew,
   refuse,
   serveUpdates,
   type PendingRequest,
+  type RequestRow,
   type RequestTable,
 } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { needsStore, untilDurable } from '../shared/stored-run.ts';
-import { fleetAccounts, ownAccount } from './accounts.ts';
+import { fleetAccounts } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
-import {
-  addFleetHold,
-  allowOverrides,
-  isHeld,
-  liftFleetHolds,
-  requestAbandon,
-  requestRollback,
-  throttleTo,
-} from './parts/controls.ts';
+import { rollbackRecordOf, takeDecisions } from './decisions.ts';
+import { allowOverrides, throttleTo } from './parts/controls.ts';
 import { addSkips } from './parts/queue.ts';
 import { approveWaves } from './parts/waves.ts';
 import { endCluster, isUnfollowed, receiveReport, requestFinalize } from './results.ts';
@@ -54,8 +49,9 @@ import {
   countsOf,
   isResumed,
   leaveOut,
+  pauseOf,
+  rollbackOf,
   sendOrder,
-  sendPasses,
   waveNumber,
   wavesOf,
   waveToApprove,
@@ -77,30 +73,37 @@ export interface FleetRun {
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
-  pause: { apply: (state, given) => hold(state, { reason: '', ...given, kind: 'paused' }) },
-  stop: { apply: (state, given) => hold(state, { ...given, kind: 'stopped' }) },
+  pause: holding('paused'),
+  stop: holding('stopped'),
   resume: {
     check: (state, given) => {
-      requireNamed(ownAccount(state), given);
+      const isRead = state.storing.stage !== 'reading';
+      requireNamed(state, given, { isRead, undoable: undoableRollbacks(state) });
       const other = given.clusters?.find((name) => !clusterNamed(state, name)?.rolledBack);
-      if (other === undefined && (state.controls.rollback === null || !given.clusters?.length))
-        return;
+      if (other === undefined && (rollbackOf(state) === null || !given.clusters?.length)) return;
       const required = 'a person must have rolled that cluster back, and not the whole fleet';
       refuseIn(state, `migrate ${other ?? 'a cluster'} again in`, required, 'not so');
     },
-    apply: (state, given) => {
+    apply: (state, { clusters = [], ends = [], ...given }) => {
       const wasHeld = isHeld(state);
-      if (!liftFleetHolds(state, given)) return;
-      for (const member of state.clusters)
-        if (given.clusters?.includes(member.cluster)) member.rolledBack = undefined;
-      resume(state, wasHeld);
+      // A cluster may be rolled back again in the same words, so its id must stay usable.
+      const holds = idsOf(runHolds(state)).filter((id) => ends.includes(id));
+      takeDecisions(state, liftOf(state.subject, holds, given), () => {
+        if (isHeld(state)) return;
+        for (const member of state.clusters) {
+          const isNamed = rollbackRecordOf(member).some(({ id }) => ends.includes(id));
+          if (isNamed || clusters.includes(member.cluster)) member.rolledBack = undefined;
+        }
+        resume(state, wasHeld);
+      });
     },
   },
   continuePart: {
-    apply: (state, { part }) => {
+    apply: (state, { part, lift = [], ...given }) => {
+      takeDecisions(state, liftOf(state.subject, lift, given));
       const member = clusterNamed(state, part);
       if (member?.standing !== 'failed' || !member.absent || member.rolledBack) return;
-      member.retry ||= state.controls.rollback === null || member.rollingBack;
+      member.retry ||= rollbackOf(state) === null || member.rollingBack;
     },
   },
   approve: {
@@ -115,8 +118,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       const required = 'a wave must be waiting for approval';
       require(state, lacksApproval(state, waveToApprove(state)) || isRepeated, 'approve', required);
     },
-    apply: (state, { isRepeated = false, wave = waveNumber(state) }) => {
-      if (!isRepeated) approveWaves(state, wave + 1);
+    apply: (state, { isRepeated = false, wave = waveNumber(state), by }) => {
+      if (!isRepeated) approveWaves(state, wave + 1, { [wave]: by });
     },
   },
   allow: {
@@ -133,9 +136,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     check: (state, { gate }) =>
       requireGate(`fleet ${state.request.fleet}`, state.request.policy.gates, gate),
     apply: (state, given) => {
-      addPasses(state, [given]);
-      const open = clustersAt(state, 'under-way', 'between-steps', 'soaking', 'soaked', 'failed');
-      for (const member of open.filter(({ absent }) => !absent)) sendPasses(state, member);
+      takeDecisions(state, passOf(state, given));
     },
   },
   throttle: {
@@ -159,9 +160,12 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
         return;
       refuseIn(state, `skip ${cluster} in`, 'the cluster must not be in progress', member.standing);
     },
-    apply: (state, { cluster }) => {
+    apply: (state, { cluster, ...given }) => {
       const member = clusterNamed(state, cluster);
       const reason = 'an operator skipped it';
+      const subject = clusterWorkflowId(cluster);
+      if (standingOf(state.decisions, 'skipped', subject) === undefined)
+        takeDecisions(state, [decisionOf('skipped', subject, given)]);
       if (member === undefined) {
         addSkips(state, [cluster]);
         leaveOut(state);
@@ -187,18 +191,14 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   rollback: {
     // A signed rollback may be repeated, to deliver the signed order to machines that missed it.
     check: (state, { signed }) => {
-      const isOpen = state.controls.rollback === null || signed !== undefined;
+      const isOpen = rollbackOf(state) === null || signed !== undefined;
       require(state, isOpen, 'roll back', 'it must not be rolling back');
     },
-    apply: (state, { by, reason }) => {
+    apply: (state, given) => {
       // Two requests pass the check if the first one still waits for the audit log.
-      if (state.controls.rollback !== null) return;
-      requestRollback(state, { by, reason });
+      if (rollbackOf(state) !== null) return;
+      takeDecisions(state, [decisionOf('rolled-back', state.subject, given)]);
       for (const member of state.clusters) member.finalize = undefined;
-      if (isHeld(state)) return;
-      // Clusters in progress are paused until their turn.
-      for (const member of clustersAt(state, 'under-way'))
-        sendOrder(state, member, { order: 'pause' });
     },
   },
   complete: {
@@ -215,8 +215,9 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   },
   abandon: {
     check: (state) => require(state, state.outcome === null, 'abandon', 'it must not have ended'),
-    apply: (state, { by, reason }) => {
-      requestAbandon(state, authored({ by, reason }, Date.now()));
+    apply: (state, given) => {
+      const { reason } = given;
+      takeDecisions(state, [decisionOf('abandoned', state.subject, given)]);
       // A cluster that still waits for the pinned configuration has done nothing.
       for (const member of clustersAt(state, 'under-way')) {
         if (member.report !== null && !isUnread(member)) continue;
@@ -245,7 +246,7 @@ export function repeatRequests(state: FleetState, log: FleetLog): void {
   });
 }
 
-function signalsOf({ state, log, rollouts }: FleetRun): SignalHandler[] {
+function signalsOf({ state, rollouts }: FleetRun): SignalHandler[] {
   return [
     onSignal(clusterReportSignal, (report) => {
       if (isUnfollowed(state, report)) {
@@ -262,7 +263,7 @@ function signalsOf({ state, log, rollouts }: FleetRun): SignalHandler[] {
     onSignal(signedOrdersSignal, (given) => rollouts.passOn(given)),
     onKeptHold(
       () => state.request.rolloutId,
-      (kept) => takeKeptHold(state, log, kept),
+      (hold) => takeDecisions(state, [hold]),
     ),
   ];
 }
@@ -285,7 +286,7 @@ export function serveFleet(run: FleetRun, isStored = () => true): void {
       return requireListed(state, given.cluster);
     },
     accept: (request) => accept(state, log, request),
-    isPaused: () => state.controls.paused,
+    isPaused: () => pauseOf(state) !== null,
     accounts: () => fleetAccounts(state),
     untilDurable: () => untilDurable(state.log, isStored),
   });
@@ -299,17 +300,11 @@ export function accept(
   const { name, given } = request;
   const line = fleetLine(state, {
     by: given.by,
-    action: name === 'continuePart' ? 'continue-part' : name === 'passGate' ? 'pass-gate' : name,
+    action: actionOf(name),
     reason: reasonOf(request),
-    key: name === 'pause' || name === 'stop' ? holdLineKey(given) : given.operationId,
+    key: given.operationId,
   });
   log.accept(line, withArrivalState(state, request), { isAtOnce: atOnce.includes(name) });
-}
-
-/** Applies the hold as the original request, so that it counts once if both arrive (OPS-20). */
-export function takeKeptHold(state: FleetState, log: FleetLog, kept: KeptHold): void {
-  if (state.outcome !== null || state.controls.abandon !== undefined || !isNew(state, kept)) return;
-  accept(state, log, { name: kept.kind === 'stopped' ? 'stop' : 'pause', given: kept });
 }
 
 /** Refuses an unknown cluster. Only the store has the names of all clusters. */
@@ -323,7 +318,7 @@ async function requireListed(state: FleetState, name: string): Promise<void> {
   refuseIn(state, `skip ${name} in`, 'the cluster must be part of the rollout', 'not');
 }
 
-/** Records the current wave or pause count in the request, because it takes effect later. */
+/** Records the current wave or holds in the request, because it takes effect later. */
 function withArrivalState(
   state: FleetState,
   request: PendingRequest<FleetRequests>,
@@ -331,7 +326,7 @@ function withArrivalState(
   const { name, given } = request;
   if (name === 'approve') return { name, given: { ...given, ...approvalOf(state) } };
   if (name !== 'resume') return request;
-  return { name, given: { ...given, pauses: state.controls.pauses } };
+  return { name, given: { ...given, ends: endedBy(state, given, undoableRollbacks(state)) } };
 }
 
 /** The wave that an approval arriving now applies to, and whether that was approved already. */
@@ -347,7 +342,7 @@ function lacksApproval(state: FleetState, wave: number): boolean {
 /** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */
 export function cancelFleet(state: FleetState, log?: FleetLog): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
-  hold(state, { kind: 'stopped', ...stopped });
+  fleetRequests.stop.apply(state, { ...stopped, operationId: uuid4() });
   log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
   state.news += 1;
 }
@@ -362,22 +357,23 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   return ['pause', 'stop', 'rollback', 'abandon'].includes(name) ? (given.reason ?? '') : '';
 }
 
-function hold(state: FleetState, given: Hold): void {
-  const wasHeld = isHeld(state);
-  addFleetHold(state, given);
-  if (wasHeld) return;
-  // Clusters in progress first, because each needs a signal, and all are sent at once.
-  const soaking = clustersAt(state, 'soaking', 'soaked');
-  const moving = clustersAt(state, 'under-way', 'between-steps', 'failed');
-  for (const member of [...moving, ...soaking]) sendOrder(state, member, { order: 'pause' });
+function holding(kind: Hold['kind']): RequestRow<FleetState, object> {
+  return {
+    check: (state) => requireRoom(state, kind),
+    apply: (state, given) => takeDecisions(state, [decisionOf(kind, state.subject, given)]),
+  };
+}
+
+function undoableRollbacks(state: FleetState): string[] {
+  return rollbackOf(state) === null ? idsOf(state.clusters.flatMap(rollbackRecordOf)) : [];
 }
 
 /** Retries each failed cluster once its slots are free. */
 function resume(state: FleetState, wasHeld: boolean): void {
   for (const member of state.clusters) {
-    // Clusters in progress stay paused until it is their turn to roll back.
-    const mayContinue = state.controls.rollback === null || member.rollingBack;
-    const needsResume = wasHeld || isPaused(member);
+    // A cluster waits for its turn to roll back.
+    const mayContinue = rollbackOf(state) === null || member.rollingBack;
+    const needsResume = wasHeld && !member.absent;
     member.lost = 0;
     // A person's rollback or abandon is undone only by a resume that names it.
     const isAbandoned = member.absent && member.report?.outcome === 'abandoned';

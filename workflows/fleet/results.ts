@@ -1,20 +1,22 @@
 /** Applies the news from a fleet's clusters to the rollout's state. */
-import { fleetWorkflowId } from '../../core/ids.ts';
-import { holdText, isInherited } from '../../core/migration/holds.ts';
-import { answerCommand } from '../../core/situation/commands.ts';
 import type { ClusterResult } from '../../activities/contract.ts';
+import { decisionText, isByPerson } from '../../core/decisions/decision.ts';
+import { fleetWorkflowId } from '../../core/ids.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { answerCommand } from '../../core/situation/commands.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
-import type { ClusterReport, Decision, SentClusterReport } from '../messages.ts';
+import type { ClusterReport, Reasoned, SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
+import { exchangeDecisions } from './decisions.ts';
 import { addEffect, noteSeen } from './parts/tally.ts';
 import {
   clusterNamed,
   deadlineMsOf,
-  type FleetState,
   noteEnded,
   notify,
+  rollbackOf,
   sendOrder,
+  type FleetState,
 } from './state.ts';
 
 /** Ends the cluster for this rollout, and queues its result for the store. */
@@ -89,6 +91,7 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
+  if (report.outcome === null) exchangeDecisions(state, member, report.decisions);
   continueRequests(state, member, report);
   // An operator has cancelled the rollback, and resumed the cluster. Only an order reverses that.
   const goesForward = report.stage === 'moving' || report.stage === 'soaking';
@@ -122,7 +125,7 @@ export function requestFinalize(state: FleetState, member: FleetCluster): void {
 }
 
 /** Halts a cluster that has rolled back without the fleet's order. */
-export function endUnasked(state: FleetState, member: FleetCluster, rollback: Decision): void {
+export function endUnasked(state: FleetState, member: FleetCluster, rollback: Reasoned): void {
   Object.assign(member, { absent: true, standing: 'failed', counts: true, retry: false });
   const reason = noteRolledBack(member, rollback);
   if (member.rolledBack === undefined) return failCluster(state, member, reason);
@@ -135,11 +138,10 @@ export function endUnasked(state: FleetState, member: FleetCluster, rollback: De
 }
 
 /** @returns the cluster's new reason */
-export function noteRolledBack(member: FleetCluster, rollback: Decision): string {
-  const isByPerson = rollback.by !== 'quorumshift' && !isInherited(rollback);
-  member.rolledBack = isByPerson ? rollback : undefined;
-  member.reason = isByPerson
-    ? holdText({ ...rollback, kind: 'rolled' }, 'it back')
+export function noteRolledBack(member: FleetCluster, rollback: Reasoned): string {
+  member.rolledBack = isByPerson(rollback) ? rollback : undefined;
+  member.reason = member.rolledBack
+    ? decisionText({ ...rollback, kind: 'rolled-back' })
     : `it ended rolled-back: ${rollback.reason}`;
   return member.reason;
 }
@@ -177,7 +179,7 @@ function receiveEnd(
   }
   const isBack = member.rollingBack && outcome !== 'abandoned';
   // A cluster that was restarted without a slot may finish its rollback before its turn.
-  const isEarly = state.controls.rollback !== null && outcome === 'rolled-back';
+  const isEarly = rollbackOf(state) !== null && outcome === 'rolled-back';
   const isDone = isBack || isEarly || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);

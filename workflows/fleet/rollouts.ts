@@ -19,14 +19,15 @@ import { Children } from '../shared/children.ts';
 import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
-import { isHeld } from './parts/controls.ts';
+import { forClusters } from './decisions.ts';
 import { awaitsNewRun, endUnasked, loseCluster, startAgain } from './results.ts';
 import {
   clusterNamed,
   deadlineMsOf,
   isWaveApproved,
+  rollbackOf,
+  sendApproval,
   sendOrder,
-  sendPasses,
   wavesOf,
   type FleetState,
 } from './state.ts';
@@ -45,7 +46,6 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const { bytesPerSecond } = state.controls;
     const { fleet, rolloutId, snapshot, searchAttributes = [] } = request;
     const { cluster, position } = member;
-    const paused = isHeld(state);
     const deadlineMs = deadlineMsOf(state);
     const wave = wavesOf(state).find(({ to }) => position < to)?.name ?? '';
     const anew = { absent: false, reason: null, heardMs: Date.now(), namedSlotMs: undefined };
@@ -60,7 +60,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
           {
             rollout: { kind: 'snapshot', snapshot, cluster, rolloutId },
             coordinator: fleetWorkflowId(fleet),
-            paused,
+            ...forClusters(state),
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             needsSlot,
@@ -85,7 +85,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const child = await this.startOrFind(workflowId, start, isOthers);
     if (child === null) return this.#find(member);
     child.result().catch((error: unknown) => loseCluster(state, member, causeOf(error)));
-    this.#catchUp(member, { paused, bytesPerSecond });
+    this.#catchUp(member, bytesPerSecond);
   }
 
   /**
@@ -111,25 +111,15 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
-  /**
-   * Takes over an interrupted workflow's clusters, and resumes them if its pause has been lifted.
-   */
-  adopt(members: readonly FleetCluster[]): Promise<void> {
-    const { state } = this;
-    const isLifted =
-      state.storing.wasHeld === true && !isHeld(state) && state.controls.rollback === null;
-    return this.coordinate(members, isLifted);
-  }
-
   /** Makes the clusters report to this fleet, now and from now on, under its current requests. */
-  async coordinate(members: readonly FleetCluster[], paused = false): Promise<void> {
+  async coordinate(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const coordinator = fleetWorkflowId(state.request.fleet);
     const ask = async (member: FleetCluster) => {
       const to = clusterWorkflowId(member.cluster);
       const starts = this.#starts.get(member);
       const isThere = await this.outbox.send(to, coordinateClusterSignal, { coordinator });
-      if (isThere) this.#catchUp(member, { paused, bytesPerSecond: null });
+      if (isThere) this.#catchUp(member, null);
       else this.#notReached(member, starts);
     };
     await Promise.all(members.map(ask));
@@ -161,7 +151,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
       if (run !== 'running') {
         if (member.standing === 'foreign' || (rollback && awaitsNewRun(member)))
           startAgain(state, member);
-        else if (rollback && state.controls.rollback === null) endUnasked(state, member, rollback);
+        else if (rollback && rollbackOf(state) === null) endUnasked(state, member, rollback);
         else loseCluster(state, member, 'its workflow is gone, without a report');
       } else if (isOurs && member.standing === 'under-way') silent.push(member);
     }
@@ -201,6 +191,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
       rolloutId,
       ...(site.allow.length > 0 && { site }),
       ...signedFor(state, order),
+      ...forClusters(state),
     };
     const known = clusterNamed(state, to);
     const starts = known && this.#starts.get(known);
@@ -223,20 +214,17 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
-  /** Sends its wave's approval, and the requests made since it was started. */
-  #catchUp(member: FleetCluster, sent: { paused: boolean; bytesPerSecond: number | null }): void {
+  /** Sends its wave's approval, and a throttle that its start has lacked. */
+  #catchUp(member: FleetCluster, sentLimit: number | null): void {
     const { state } = this;
     const { request } = state;
     const { bytesPerSecond } = state.controls;
-    const paused = isHeld(state);
     if (request.policy.approval === 'per-wave') {
       if (!isWaveApproved(state, member)) member.isUnapproved = true;
-      if (!member.isUnapproved) sendOrder(state, member, { order: 'approve' });
+      if (!member.isUnapproved) sendApproval(state, member);
     }
-    if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
-    sendPasses(state, member);
     const isRemoved = state.controls.isLimitRemoved;
-    if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
+    if (sentLimit !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });
     }
   }

@@ -4,8 +4,11 @@
  */
 import type { Notice } from '../../activities/contract.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
-import type { GatePass } from '../../core/gates/gates.ts';
+import type { Decision, Hold } from '../../core/decisions/decision.ts';
+import { standingOf, type Ledger } from '../../core/decisions/ledger.ts';
+import { fleetWorkflowId } from '../../core/ids.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { holdKindOf, holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptFleet } from '../../schemas/checkpoint/kept-run.ts';
@@ -18,6 +21,7 @@ import type {
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import { runHolds } from '../shared/decisions.ts';
 import type { PassRequest } from '../shared/gate-passes.ts';
 import { Freezes } from '../shared/hold-check.ts';
 import type { PendingRequest } from '../shared/requests.ts';
@@ -34,13 +38,11 @@ export interface FleetRequests {
   pause: object;
   /** Ends a pause or stop, and retries what failed. */
   resume: Lifting & {
-    /** The pause count at the time of the request. A later pause takes precedence. */
-    readonly pauses?: number;
     /** Migrates these clusters again, although a person has rolled them back. */
     readonly clusters?: readonly string[];
   };
-  /** Starts the workflow of this cluster again, if it has none. It lifts no pause. */
-  continuePart: { readonly part: string };
+  /** Starts the workflow of this cluster again, if it has none. */
+  continuePart: { readonly part: string } & Pick<Lifting, 'lift'>;
   /** Lets the next wave begin. */
   approve: {
     /** No wave was waiting when it was requested. */
@@ -80,6 +82,8 @@ export type Opening =
     };
 
 export class FleetState {
+  /** Its workflow id. */
+  readonly subject: string;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   opening: Opening = { is: 'unopened' };
@@ -89,8 +93,10 @@ export class FleetState {
   window: WindowState | null = null;
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;
-  passedGates: readonly GatePass[] = [];
   news = 0;
+
+  /** Changed in decisions.ts. */
+  decisions: Ledger = [];
 
   // Changed in parts/.
   readonly controls: Readonly<Controls>;
@@ -130,12 +136,32 @@ export class FleetState {
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
     this.request = request;
+    this.subject = fleetWorkflowId(request.fleet);
     this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.controls = new Controls(request);
     this.waves = new Waves(request.policy);
     this.operationIds = request.resume === undefined ? [] : [request.resume.operationId];
   }
+}
+
+export function rollbackOf({ decisions, subject }: FleetState): Decision | null {
+  return standingOf(decisions, 'rolled-back', subject) ?? null;
+}
+
+/** The newest emergency stop that stands. */
+export function stopOf(state: FleetState): Hold | null {
+  return runHolds(state).find(({ kind }) => kind === 'stopped') ?? null;
+}
+
+/** The newest pause that stands. */
+export function pauseOf(state: FleetState): Hold | null {
+  return runHolds(state).find(({ kind }) => kind === 'paused') ?? null;
+}
+
+/** Whether the fleet's stop or pause delays the action in all its clusters. */
+export function isHeldFor(state: FleetState, action: HeldAction): boolean {
+  return runHolds(state).some((hold) => holdsBack(holdKindOf(hold), action));
 }
 
 export function clustersAt({ clusters }: FleetState, ...standings: Standing[]): FleetCluster[] {
@@ -176,8 +202,7 @@ export function waveNumber(state: FleetState): number {
  */
 export function shownWave(state: FleetState): number {
   const { reached: reachedWave } = state.waves;
-  const { rollback } = state.controls;
-  if (rollback !== null && reachedWave !== null) return reachedWave;
+  if (rollbackOf(state) !== null && reachedWave !== null) return reachedWave;
   return Math.max(reachedWave ?? 0, waveNumber(state));
 }
 
@@ -209,12 +234,12 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
 }
 
 /**
- * Counts the clusters that use up the failure budget. A cluster that waits for its second step does
+ * The clusters that use up the failure budget. A cluster that waits for its second step does
  * not count, because it has recovered, and a spent budget would give it no slot.
  */
-export function failuresOf(state: FleetState): number {
+export function againstBudget(state: FleetState): FleetCluster[] {
   const failed = state.clusters.filter(({ counts }) => counts);
-  return failed.filter(({ standing }) => standing !== 'between-steps').length;
+  return failed.filter(({ standing }) => standing !== 'between-steps');
 }
 
 /** Whether the next cluster must replace a canary that was skipped or deleted (ROLL-7). */
@@ -225,7 +250,11 @@ export function lacksCanary({ request, tally }: FleetState): boolean {
 }
 
 export function hasSpentBudget(state: FleetState): boolean {
-  return isBudgetSpent(state.request.policy.failureBudget, failuresOf(state), state.queue.total);
+  return isBudgetSpent(
+    state.request.policy.failureBudget,
+    againstBudget(state).length,
+    state.queue.total,
+  );
 }
 
 export function countsOf(state: FleetState): FleetCounts {
@@ -249,31 +278,17 @@ export function countsOf(state: FleetState): FleetCounts {
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
-  const { resumedMs, rollbackMs } = state.controls;
-  const liftsAll = state.controls.liftsAll && !wasPausedSince(member, resumedMs);
-  const isSelective = order.order === 'resume' && !liftsAll;
-  const liftsPauses = order.order === 'resume' && liftsAll;
-  // The cluster compares the times too, because its report of a later pause may be on its way.
-  const requestedMs = (liftsAll ? resumedMs : undefined) ?? rollbackMs;
-  const isTimed = (liftsPauses || order.order === 'rollback') && requestedMs !== undefined;
-  const named = {
-    ...order,
-    ...(slotMs !== undefined && { slotMs }),
-    ...(isSelective && { liftsOnlyOwn: true as const }),
-    ...(isTimed && { requestedMs }),
-    // A rollback was requested last, and that waits for a member that somebody may be repairing.
-    ...(liftsPauses && resumedMs === undefined && { keepsMemberPauses: true as const }),
-  };
-  state.orders = [...state.orders, { to, order: named }];
+  state.orders = [
+    ...state.orders,
+    { to, order: { ...order, ...(slotMs !== undefined && { slotMs }) } },
+  ];
 }
 
-/** A cluster ignores a pass that it has already. */
-export function sendPasses(state: FleetState, member: FleetCluster): void {
-  for (const pass of state.passedGates) sendOrder(state, member, { order: 'passGate', pass });
-}
-
-function wasPausedSince({ accounts = [] }: FleetCluster, sinceMs = Infinity): boolean {
-  return accounts.some(({ holds = [] }) => holds.some(({ atMs = 0 }) => atMs > sinceMs));
+/** The start of the rollout is the approval of its first wave. */
+export function sendApproval(state: FleetState, member: FleetCluster): void {
+  const wave = wavesOf(state).findIndex(({ to }) => member.position < to);
+  const onBehalfOf = state.waves.approvers[wave] ?? state.request.requestedBy;
+  sendOrder(state, member, { order: 'approve', onBehalfOf });
 }
 
 /** Ends the clusters that an operator has skipped before they began. */

@@ -1,30 +1,35 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
-import { frozenWaiting } from '../../core/migration/freezes.ts';
-import { holdText } from '../../core/migration/holds.ts';
+import { decisionText, personOf } from '../../core/decisions/decision.ts';
 import { namedClusters, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { frozenWaiting } from '../../core/migration/freezes.ts';
+import { subjectText } from '../../core/situation/commands.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Tally } from '../../core/view/wave-view.ts';
 import type { ClusterReport, FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { lastEnd } from '../shared/actions.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { isHeld } from '../shared/decisions.ts';
 import { passesOf } from '../shared/gate-passes.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
+import { rollbackRecordOf } from './decisions.ts';
 import { freezeFinder, passedOver } from './frozen.ts';
-import { isHeld } from './parts/controls.ts';
 import { knownEffect } from './parts/tally.ts';
 import { rolledBackRemedy } from './results.ts';
 import {
+  againstBudget,
   clustersAt,
   countsOf,
   deadlineMsOf,
-  failuresOf,
   hasSpentBudget,
   lacksCanary,
+  pauseOf,
+  rollbackOf,
   shownWave,
+  stopOf,
   waveNumber,
   wavesOf,
   waveToApprove,
@@ -35,7 +40,8 @@ type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 
 export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
   const { request, outcome, startedMs, clusters } = state;
-  const { paused, bytesPerSecond } = state.controls;
+  const { bytesPerSecond } = state.controls;
+  const heldBy = pauseOf(state);
   const { fleet, rolloutId, snapshot, policy } = request;
   const waves = wavesOf(state);
   return {
@@ -44,8 +50,8 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     snapshot,
     policy,
     wave: shownWave(state),
-    paused,
-    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
+    paused: heldBy !== null,
+    ...(heldBy && { heldBy }),
     accounts: fleetAccounts(state),
     bytesPerSecond,
     ...(state.controls.isLimitRemoved && { isLimitRemoved: true }),
@@ -87,8 +93,8 @@ function rank({ standing, hasRefused, report, stall }: FleetCluster): number {
 
 export function stageOf(state: FleetState): FleetStatus['stage'] {
   if (state.outcome !== null) return 'ended';
-  if (state.controls.stopped !== null) return 'stopped';
-  if (state.controls.rollback !== null) return 'rolling-back';
+  if (stopOf(state) !== null) return 'stopped';
+  if (rollbackOf(state) !== null) return 'rolling-back';
   if (hasSpentBudget(state)) return 'budget-spent';
   const { begun, total, moving } = countsOf(state);
   return total > 0 && begun === total && moving === 0 ? 'finalizing' : 'running';
@@ -142,18 +148,18 @@ export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | nu
 
 function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const { log } = state;
-  const { stopped, rollback } = state.controls;
+  const [stopped, rollback] = [stopOf(state), rollbackOf(state)];
   if (stopped !== null) {
-    const reason = holdText({ kind: 'stopped', ...stopped });
+    const reason = decisionText(stopped);
     return { kind: 'stopped', reason, remedy: 'resume, or roll back and then resume' };
   }
-  if (state.controls.paused)
+  if (pauseOf(state) !== null)
     return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
   if (log.problem !== null) return storeWaiting(log.problem.reason);
   const missing = log.missing ?? state.clusters.find(isUnread)?.report?.waiting;
   if (missing) return { kind: 'failed', reason: missing.reason, remedy: missing.remedy };
   if (rollback !== null) return ofRollback(state);
-  const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
+  const failed = clustersAt(state, 'failed').flatMap((one) => (one.rolledBack ? [] : one.cluster));
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
   const isLeftBack = clustersAt(state, 'failed').every(({ rolledBack }) => rolledBack);
   const [back] = isLeftBack ? clustersAt(state, 'failed') : [];
@@ -165,10 +171,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
     if (ofBack) return { kind: 'budget', ...ofBack };
     // The failed clusters are being retried, and the others wait for the outcome.
     if (failed.length === 0) return null;
-    const { failureBudget } = state.request.policy;
-    const spent = `${failuresOf(state)} of ${state.queue.total} clusters failed`;
-    const reason = `${spent}, more than ${failureBudget}: ${listText(failed)}`;
-    return { kind: 'budget', reason, remedy };
+    return { kind: 'budget', reason: budgetText(state), remedy };
   }
   const next = ofFreeze(state, nowMs) ?? ofNextWave(state, nowMs);
   if (next !== undefined) return next;
@@ -177,6 +180,20 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   if (ofBack) return { kind: 'failed', ...ofBack };
   if (failed.length > 0) return { kind: 'failed', reason: `failed: ${listText(failed)}`, remedy };
   return ofSoak(state);
+}
+
+/** Names exactly the clusters that it counts. */
+function budgetText(state: FleetState): string {
+  const counted = againstBudget(state);
+  const failed = counted.flatMap(({ cluster, rolledBack }) => (rolledBack ? [] : cluster));
+  const back = counted
+    .flatMap(rollbackRecordOf)
+    .map((one) => `${personOf(one.by)} rolled ${subjectText(one.subject)} back`);
+  const { failureBudget } = state.request.policy;
+  const ofAll = `${failed.length} of ${state.queue.total} clusters failed`;
+  if (back.length === 0) return `${ofAll}, more than ${failureBudget}: ${listText(failed)}`;
+  const names = failed.length === 0 ? '' : ` (${listText(failed)})`;
+  return `${ofAll}${names}, and ${listText(back)}; together that is more than ${failureBudget}`;
 }
 
 /** Says which clusters a freeze holds back. Null while another one moves, or is about to. */
@@ -313,9 +330,9 @@ function actionsOf(state: FleetState): string[] {
   return [
     ...(isHeld(state) || isLeft || failed > 0 ? ['resume'] : []),
     ...(isHeld(state) ? [] : ['pause']),
-    ...(state.controls.stopped === null ? ['stop'] : []),
+    ...(stopOf(state) === null ? ['stop'] : []),
     ...(asks && wave < wavesOf(state).length ? ['approve'] : []),
-    ...(state.controls.rollback === null ? ['rollback'] : []),
+    ...(rollbackOf(state) === null ? ['rollback'] : []),
     ...(soaking > 0 ? ['complete'] : []),
     'skip',
     'throttle',

@@ -28,11 +28,10 @@ import { begin } from './beginning.ts';
 import { checkpointOf, foundOf, type Found } from './checkpoint.ts';
 import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
-import { endLifting } from './parts/controls.ts';
 import { knownEffect } from './parts/tally.ts';
 import { cancelFleet, repeatRequests, type FleetRun } from './requests.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
-import { clustersAt, countsOf, notify } from './state.ts';
+import { clustersAt, countsOf, notify, rollbackOf } from './state.ts';
 
 export async function migrateFleet(
   argument: MigrateFleetRequest | FleetCheckpoint,
@@ -51,8 +50,6 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
   const holdCheck = new HoldCheck(state, holdQuestion(state));
   for (;;) {
-    if (rollouts.areDelivered && state.opening.is !== 'unopened' && state.opening.is !== 'adopting')
-      endLifting(state);
     if (state.inbox.length > 0 && !needsStore(state)) repeatRequests(state, log);
     noteStalls(state, Date.now());
     noteFrozenWave(state, Date.now());
@@ -91,7 +88,7 @@ async function migrate(run: FleetRun, isStored: () => boolean): Promise<MigrateF
   if (outcome === 'abandoned') state.waiting = null;
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
-  const reason = (state.controls.abandon ?? state.controls.rollback)?.reason ?? null;
+  const reason = (state.controls.abandon ?? rollbackOf(state))?.reason ?? null;
   const ending = { id: rolloutId, outcome, reason, endedMs: Date.now() };
   log.add({ ...fleetLine(state, { action: 'end', reason: outcome, key }), ending });
   const end = [

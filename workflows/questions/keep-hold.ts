@@ -7,8 +7,8 @@ import type {
   KeepRequest,
   PlacedReplica,
 } from '../../activities/contract.ts';
+import type { PlainHold } from '../../core/decisions/decision.ts';
 import { contractVersion, hostControlTaskQueue } from '../../core/ids.ts';
-import { holdId, type Hold } from '../../core/migration/holds.ts';
 import { askAgent } from '../shared/agent-calls.ts';
 import { readRecord } from '../shared/read-record.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -21,7 +21,7 @@ export interface MachinePause extends PlacedReplica {
   /** The lease of a workflow that has closed. The next one has a higher lease, and so prevails. */
   readonly lease: number;
   /** The new hold, and those that the machine has. */
-  readonly holds: readonly Hold[];
+  readonly holds: readonly PlainHold[];
   readonly bytesPerSecond: number | null;
 }
 
@@ -45,7 +45,9 @@ async function pauseOnMachine(pause: MachinePause): Promise<boolean> {
   await agent.setControl({ contractVersion, agentId, replica, ...control });
   // A rescue that has begun meanwhile has a higher lease, and ignores the pause.
   const record = await readRecord(agent, replica, false);
-  const written = record?.holds?.map(holdId) ?? [];
-  const isWritten = holds.every((hold) => written.includes(holdId(hold)));
+  // An agent of 0.16.0 returns no ids.
+  const isWritten = holds.every(({ by, atMs }) =>
+    record?.holds?.some((one) => one.by === by && one.atMs === atMs),
+  );
   return record?.lease === lease && record.recovery?.isRunning !== true && isWritten;
 }

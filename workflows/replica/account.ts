@@ -1,16 +1,16 @@
 /** What a migration says of itself, for its situation (core/situation/). Pure. */
-import { replicaWorkflowId } from '../../core/ids.ts';
 import { hasStoppedNode } from '../../core/migration/step-facts.ts';
 import { isNodeDown, isNodeStopped, mayServe } from '../../core/phases.ts';
 import type { Account } from '../../core/situation/answers.ts';
-import { holdsOf } from '../shared/holds.ts';
+import { decidedOf } from '../shared/decisions.ts';
+import { bindingHolds, isPaused } from './decisions.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 export function replicaAccount(state: ReplicaState): Account {
   const { input, rollout, startedMs } = state;
   const { abandon } = state.decided;
   const { restart, problem } = state.trouble;
-  const { paused } = state.controls;
+  const paused = isPaused(state);
   const [mode, phase] = [modeOf(state), phaseOf(state)];
   const hasFailed = problem !== null || abandon !== null;
   // A fence keeps a node down. Without a fence, somebody may start or stop the node while no step
@@ -23,9 +23,10 @@ export function replicaAccount(state: ReplicaState): Account {
   const hidesPause = state.controls.localPause !== undefined && (hasFailed || paused);
   const isInDoubt = abandon !== null || hidesPause || ((hasFailed || paused) && isUnfenced);
   return {
-    subject: replicaWorkflowId(input.replica),
+    subject: state.subject,
     ...(rollout.coordinator !== null && { parent: rollout.coordinator }),
-    holds: holdsOf(state.controls, rollout.coordinator),
+    holds: bindingHolds(state),
+    ...decidedOf(state),
     ...(abandon && { abandon }),
     ...(hasFailed && { hasFailed }),
     startedMs,

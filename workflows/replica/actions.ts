@@ -20,6 +20,7 @@ import type { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { continueEarlier } from './checkpoint.ts';
+import { isPaused } from './decisions.ts';
 import { noteRelease, readRelease } from './earlier-agent.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
@@ -272,7 +273,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...(state.rescue.isDefault && { rescues: true }),
-      ...(state.controls.paused && { holds: true }),
+      ...(isPaused(state) && { holds: true }),
       ...signedOf(state),
     });
     if (answer.journaled !== undefined) {

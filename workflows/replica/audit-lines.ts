@@ -1,17 +1,17 @@
 /**
  * The lines that a single migration writes to the audit log. Nothing waits for them, because a
  * migration must not depend on the store, and the machine's journal is written first anyway. A
- * member's migration writes none, because its rollout does.
+ * member's rollout writes the member's lines, except for the decisions that are sent to it directly.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
 import type { AuditEntry } from '../../activities/contract.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
-import { holdLineKey } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
-import type { AuditLog } from '../shared/audit-log.ts';
+import { actionOf, type AuditLog } from '../shared/audit-log.ts';
+import { unliftedText } from '../shared/decisions.ts';
 import { shownGates } from '../shared/gate-rules.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import { effectOf } from './effect.ts';
@@ -39,6 +39,8 @@ interface Asked extends Operation {
   readonly bytesPerSecond?: number | null;
 }
 
+const decidingNames: readonly string[] = ['pause', 'resume', 'rollback', 'abandon'];
+
 export class MigrationLog {
   readonly #state: ReplicaState;
   readonly #log: AuditLog<never>;
@@ -58,15 +60,24 @@ export class MigrationLog {
   }
 
   requested(name: string, given: Asked): void {
-    const { by, loss, digest, bytesPerSecond } = given;
-    const key = name === 'pause' ? holdLineKey(given) : given.operationId;
+    const { by, loss, digest, bytesPerSecond, operationId: key } = given;
     const said =
       name === 'throttle'
         ? [bytesPerSecond ?? 'no limit']
         : [loss, given.gate, given.allow?.join(', '), given.reason];
     const reason = said.filter((part) => part !== undefined).join(': ');
-    const action = { approveCutover: 'approve', passGate: 'pass-gate' }[name] ?? name;
-    this.#add({ by, action, reason, digests: digest === undefined ? [] : [digest], key });
+    const action = actionOf(name);
+    const line = { by, action, reason, digests: digest === undefined ? [] : [digest], key };
+    this.#add(
+      line,
+      this.#state.isAudited || (this.#state.hasStore && decidingNames.includes(name)),
+    );
+  }
+
+  /** The workflow's `start` line has said that the run continues, but nobody has named its abandon. */
+  staysAbandoned(): void {
+    const key = workflowInfo().firstExecutionRunId;
+    this.#add({ action: 'abandon', reason: unliftedText, key });
   }
 
   /**
@@ -105,14 +116,17 @@ export class MigrationLog {
     });
   }
 
-  #add({ by = 'quorumshift', action, reason, digests: more = [], key, ending }: Line): void {
-    if (!this.#state.isAudited) return;
+  #add(
+    { by = 'quorumshift', action, reason, digests: more = [], key, ending }: Line,
+    isWritten = this.#state.isAudited,
+  ): void {
+    if (!isWritten) return;
     const { input, inputDigest } = this.#state;
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];
     const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-    // The store reads the machine from the id of a `start` line. For a pause, see `holdLineKey`.
-    const suffix = { start: `/${input.host}`, pause: `/${key}` }[action] ?? '';
+    // The store reads the machine from the id of a `start` line.
+    const suffix = action === 'start' ? `/${input.host}` : '';
     const id = `${subject}/${input.migrationId}/${said}${suffix}`;
     this.#log.add({ id, by, action, subject, reason, digests, ...(ending && { ending }) });
   }

@@ -1,5 +1,5 @@
 /** Installs a migration's handlers, and starts what records it. */
-import { CancellationScope } from '@temporalio/workflow';
+import { CancellationScope, uuid4 } from '@temporalio/workflow';
 
 import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateReplicaRequest } from '../messages.ts';
@@ -8,26 +8,34 @@ import { isCheckpoint, keepMarked } from '../shared/checkpoint.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { checkpointOf, stateFrom, type Found } from './checkpoint.ts';
-import { KeptHolds } from './kept-holds.ts';
+import { noteRollback, takeDecisions } from './decisions.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { ReplicaState } from './state.ts';
+import { StoredMigration } from './stored-migration.ts';
 
 export function begin(
   argument: MigrateReplicaRequest | MigrationCheckpoint,
   found: Found | undefined,
-): { state: ReplicaState; log: MigrationLog; kept: KeptHolds } {
+): { state: ReplicaState; log: MigrationLog; kept: StoredMigration } {
   const state = isCheckpoint(argument)
     ? stateFrom(argument, found, Date.now())
     : new ReplicaState(argument, Date.now());
   takeSigned(state, argument);
-  const lines = new AuditLog<never>(state, () => {});
-  const log = new MigrationLog(state, lines);
+  if (!isCheckpoint(argument)) takeStart(state, argument);
+  const log = new MigrationLog(state, new AuditLog<never>(state, () => {}));
   // A start line would say that the abandon was undone.
   if (found === undefined && state.decided.abandon === null)
     log.started(argument.resumedBy ?? null);
-  const kept = new KeptHolds(state, log, lines);
+  if ('resume' in argument && argument.resume?.lift?.length)
+    log.requested('resume', argument.resume);
+  const kept = new StoredMigration(state, log);
   serveReplica(state, log, kept);
   keepMarked(argument, () => checkpointOf(state));
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   return { state, log, kept };
+}
+
+function takeStart(state: ReplicaState, { decisions, rollback }: MigrateReplicaRequest): void {
+  takeDecisions(state, decisions);
+  if (rollback !== undefined) noteRollback(state, { ...rollback, operationId: uuid4() });
 }

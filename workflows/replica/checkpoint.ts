@@ -5,25 +5,19 @@
  */
 import type { BindingView } from '../../activities/contract.ts';
 import type { Recalled } from '../../control/runs/recall-run.ts';
+import { within } from '../../core/decisions/ledger.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { standingTerms } from '../../core/migration/overrides.ts';
 import { without } from '../../core/without.ts';
 import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptMigration, KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
-import { addPasses, passesOf } from '../shared/gate-passes.ts';
 import { keptGates, restoreGates } from '../shared/gate-rules.ts';
-import { holdsOf } from '../shared/holds.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
-import { needsStore, noteRead, noteRestored } from '../shared/stored-run.ts';
+import { needsStore, noteRead, noteRestored, type StoredRun } from '../shared/stored-run.ts';
+import { takeDecisions } from './decisions.ts';
 import { isOwned } from './ownership.ts';
-import {
-  allowOverrides,
-  type Controls,
-  restoreOwnPauses,
-  restorePauses,
-  throttleTo,
-} from './parts/controls.ts';
+import { allowOverrides, passHolds, throttleTo, type Controls } from './parts/controls.ts';
 import { decide, decideFirst, noteCancelled } from './parts/decided.ts';
 import { noteProblem, planRestart } from './parts/trouble.ts';
 import { countedMsOf, countedSoak, restoreSoak, roundedSoak } from './soak-time.ts';
@@ -46,6 +40,7 @@ export function checkpointOf(state: ReplicaState): MigrationCheckpoint {
       ...(node.roster && { roster: node.roster }),
       ...(cancelledMs !== undefined && { cancelledMs }),
       ...(hasFinalizeGate && { hasFinalizeGate }),
+      ...(state.controls.passed.length > 0 && { passed: state.controls.passed }),
     },
     rescue: { isDefault, isRescued },
     lastSeen: state.lastSeen ?? null,
@@ -54,16 +49,13 @@ export function checkpointOf(state: ReplicaState): MigrationCheckpoint {
 
 function keptOf(state: ReplicaState): KeptMigration {
   const { input, inputDigest, signed, controls } = state;
-  const { bytesPerSecond, isThrottled, isKnown, hasLifted } = controls;
+  const { bytesPerSecond, isThrottled } = controls;
   return {
     checkpoint: 1,
     kind: 'migration',
     inputDigest,
     ...(signed && { signed }),
     site: standingTerms(controls),
-    ...passesOf(state),
-    ...(isKnown.pause && { holds: holdsOf(controls, state.rollout.coordinator) }),
-    ...(hasLifted && { hasLifted }),
     ...((isThrottled || bytesPerSecond !== input.policy.bytesPerSecond) && { bytesPerSecond }),
     ...(state.gateNames && { gateNames: state.gateNames }),
     progress: { ...progressOf(state), ...state.earlier, ...requestsOf(state) },
@@ -101,15 +93,14 @@ function requestsOf({ decided, soak }: ReplicaState): KeptProgress {
  * rollout decide their own requests again. Undefined while there is nothing to store, so that most
  * members write only in their soak.
  */
-export function storedMigration(
-  state: ReplicaState,
-): { id: string; run: KeptMigration | null } | undefined {
+export function storedMigration(state: ReplicaState): StoredRun<KeptMigration> | undefined {
   const { input, outcome, storing } = state;
   const id = input.migrationId;
-  const hasRow = storing.version > 0;
+  const decisions = within(state.decisions, state.subject);
+  const hasRow = storing.version > 0 || decisions.length > 0;
   if (outcome === 'finalized' || outcome === 'rolled-back')
-    return hasRow ? { id, run: null } : undefined;
-  const { holds: _holds, hasLifted: _hasLifted, ...kept } = keptOf(state);
+    return hasRow ? { id, run: null, decisions } : undefined;
+  const kept = keptOf(state);
   const { record, soak, approval, rollback, forward, complete, acceptance } = kept.progress;
   const isAutomatic = rollback?.by === 'quorumshift' || state.rescue.isRescued;
   const progress: KeptProgress = {
@@ -126,6 +117,7 @@ export function storedMigration(
   if (isEmpty && kept.bytesPerSecond === undefined && !kept.gateNames && !hasRow) return undefined;
   return {
     id,
+    decisions,
     run: {
       ...kept,
       ...keptGates(state, true),
@@ -136,7 +128,7 @@ export function storedMigration(
 
 /** What a workflow has found out. The next one takes it along, unless the run is handed over. */
 export type Found = Omit<ReplicaState, Lasting | 'controls'> & {
-  readonly controls: Pick<Controls, 'version' | 'resumes' | 'isKnown' | 'localPause' | 'heldBy'>;
+  readonly controls: Pick<Controls, 'version' | 'resumes' | 'isLimitKnown' | 'localPause'>;
 };
 
 const lasting = [
@@ -147,6 +139,7 @@ const lasting = [
   'isAudited',
   'lastSeen',
   'decided',
+  'decisions',
   'earlier',
   'inbox',
   'operationIds',
@@ -156,9 +149,9 @@ const lasting = [
 type Lasting = (typeof lasting)[number];
 
 export function foundOf(state: ReplicaState): Found {
-  const { version, resumes, isKnown, localPause, heldBy } = state.controls;
-  const rest = { ...(localPause && { localPause }), ...(heldBy && { heldBy }) };
-  return { ...without(state, lasting), controls: { version, resumes, isKnown, ...rest } };
+  const { version, resumes, isLimitKnown, localPause } = state.controls;
+  const rest = localPause && { localPause };
+  return { ...without(state, lasting), controls: { version, resumes, isLimitKnown, ...rest } };
 }
 
 export function stateFrom(
@@ -185,6 +178,7 @@ export function stateFrom(
   if (found) Object.assign(state, found, { controls: { ...state.controls, ...found.controls } });
   state.rollout.coordinator = rollout.coordinator;
   if (rollout.cancelledMs !== undefined) state.rollout.cancelledMs = rollout.cancelledMs;
+  passHolds(state, rollout.passed ?? []);
   Object.assign(state.rescue, checkpoint.rescue);
   decide(state, 'abandon', checkpoint.abandon);
   takeSigned(state, checkpoint);
@@ -195,10 +189,10 @@ export function stateFrom(
 }
 
 /** Applies the store's answer. */
-export function takeStored(state: ReplicaState, { kept, past, version }: Recalled): void {
+export function takeStored(state: ReplicaState, { kept, decisions, version }: Recalled): void {
   const isNeeded = needsStore(state);
   noteRead(state, { version });
-  if (isNeeded && state.isAudited) restorePauses(state, past?.holds ?? []);
+  takeDecisions(state, decisions);
   if (isNeeded && kept?.kind === 'migration' && kept.inputDigest === state.inputDigest)
     restore(state, kept);
 }
@@ -209,9 +203,7 @@ export function takeStored(state: ReplicaState, { kept, past, version }: Recalle
  */
 function restore(state: ReplicaState, kept: KeptMigration): void {
   allowOverrides(state, kept.site.allow);
-  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
-  restoreOwnPauses(state, kept);
   if (kept.gateNames) state.gateNames ??= kept.gateNames;
   restoreGates(state, kept.gateProgress);
   if (kept.bytesPerSecond !== undefined) throttleTo(state, kept.bytesPerSecond, true);

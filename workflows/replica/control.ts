@@ -4,8 +4,8 @@ import { condition } from '@temporalio/workflow';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf } from '../shared/failures.ts';
-import { holdsOf } from '../shared/holds.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { bindingHolds } from './decisions.ts';
 import { afterOtherComputer } from './second-agent.ts';
 import type { ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
@@ -30,15 +30,16 @@ async function send(state: ReplicaState): Promise<void> {
   const { host } = state.input;
   for (let againMs = firstAgainMs; ; againMs = Math.min(longestAgainMs, 2 * againMs)) {
     const { view } = state;
-    const { paused, bytesPerSecond, version } = state.controls;
+    const { bytesPerSecond, version } = state.controls;
+    const heldBy = bindingHolds(state);
     const order = { lease: view?.lease ?? 0, version };
     try {
       await agentCalls(host).steer.setControl({
         ...addresseeOf(state),
         lastSeen: state.lastSeen,
         order,
-        paused,
-        heldBy: holdsOf(state.controls, state.rollout.coordinator),
+        paused: heldBy.length > 0,
+        heldBy,
         bytesPerSecond,
       });
       return;

@@ -4,7 +4,7 @@
  */
 import { replicaText } from '../../core/ids.ts';
 import { frozenWaiting } from '../../core/migration/freezes.ts';
-import { type HeldAction, holdsBack, whyHeld } from '../../core/migration/hold-table.ts';
+import { holdsBack, whyHeld, type HeldAction } from '../../core/migration/hold-table.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import type { Phase } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
@@ -12,16 +12,16 @@ import { storeWaiting } from '../shared/audit-log.ts';
 import {
   areHoldsFresh,
   freezeEndMs,
-  type HoldQuestion,
   pollAfterMs,
   standingFreezes,
+  type HoldQuestion,
 } from '../shared/hold-check.ts';
 import type { ReplicaAction } from './action.ts';
+import { isPaused } from './decisions.ts';
 import { whilePausedLocally } from './local-pause.ts';
 import { isOwned } from './ownership.ts';
 import type { Problem } from './parts/trouble.ts';
-import type { ReplicaState } from './state.ts';
-import { isSoaking, modeOf, phaseOf } from './state.ts';
+import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 /** How long a node that was found down counts as down. */
 const downMs = 60_000;
@@ -42,7 +42,7 @@ export function whilePaused(
   action: HeldAction,
   nowMs: number,
 ): ReplicaAction | null {
-  if (state.controls.paused && holdsBack('member-pause', action))
+  if (isPaused(state) && holdsBack('member-pause', action))
     return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
   return holdsBack('local-pause', action) ? whilePausedLocally(state, nowMs) : null;
 }

@@ -9,6 +9,7 @@ import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
+import { isPaused } from './decisions.ts';
 import { noteLocalPause } from './parts/controls.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
@@ -55,7 +56,7 @@ export function mayBeRescued(state: ReplicaState): boolean {
 /** Whether an operator has asked for the wait (AVAIL-5), or has to decide how it ends. */
 export function isMeantToWait(state: ReplicaState): boolean {
   const { reversion, waiting, rollout } = state;
-  const { paused } = state.controls;
+  const paused = isPaused(state);
   const { problem } = state.trouble;
   const { abandon } = state.decided;
   if (paused || problem !== null || reversion !== undefined || abandon !== null) return true;

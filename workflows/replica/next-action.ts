@@ -38,6 +38,7 @@ import {
 import { durationText } from '../../core/text/amount-text.ts';
 import { lastEnd, waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { isPaused } from './decisions.ts';
 import { unlessOutdated } from './earlier-agent.ts';
 import { untilFinalizePassed, untilGatesPass, untilSoakPassed, whileGated } from './gates.ts';
 import {
@@ -104,7 +105,7 @@ function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): Re
   const sinceMs = waitingSince(waiting, problem, nowMs);
   const againMs = askAgainMs(Math.max(sinceMs, recordReadMs), sinceMs);
   if (nowMs >= againMs) return { do: 'find-adoption' };
-  const startMs = state.controls.paused ? Infinity : (state.trouble.restart?.atMs ?? Infinity);
+  const startMs = isPaused(state) ? Infinity : (state.trouble.restart?.atMs ?? Infinity);
   return nowMs >= startMs ? { do: 'repeat-start' } : waitFor(problem, Math.min(againMs, startMs));
 }
 
@@ -209,10 +210,7 @@ function untilAllowed(
 ): ReplicaAction | null {
   const { coordinator, isMember, mayStopUntilMs } = state.rollout;
   const isAlone = coordinator === null && !isMember;
-  // The store may have the pause of an earlier attempt.
-  const isUnread =
-    state.kept.liftedUnread !== null && coordinator !== null && phaseOf(state) === null;
-  if (mode === 'live' || isAlone || (nowMs < mayStopUntilMs && !isUnread)) return null;
+  if (mode === 'live' || isAlone || nowMs < mayStopUntilMs) return null;
   if (coordinator === null) {
     const reason = 'its rollout was abandoned before this migration started';
     return { do: 'end', outcome: 'abandoned', reason };

@@ -17,7 +17,7 @@ import { outageIn, type Outage } from '../../core/view/outage-view.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { waitRuleOf } from '../../core/view/waits.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
-import { pauseAdvice } from '../shared/holds.ts';
+import { pauseAdvice } from '../shared/decisions.ts';
 import { isDue, keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shared/problems.ts';
 import { replicaAccount } from './account.ts';

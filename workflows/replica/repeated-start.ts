@@ -10,6 +10,7 @@ import { lastingMs } from '../../core/view/waits.ts';
 import type { Restart } from '../../schemas/checkpoint/kept-run.ts';
 import { failureOf, filesAfterStart, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
+import { isPaused } from './decisions.ts';
 import type { LockRun } from './group-locks.ts';
 import { noteRefusedStep } from './local-pause.ts';
 import { readNode } from './node-checks.ts';
@@ -36,7 +37,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
     isUp = raft !== null || absence === 'sealed';
     noteDoubt(state, restart, !isUp && absence !== 'no-process');
     const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
-    if (isDue && !state.controls.paused && state.controls.localPause === undefined)
+    if (isDue && !isPaused(state) && state.controls.localPause === undefined)
       await startAndProbe(run, restart, isUp);
   } catch (error) {
     const files = filesAfterStart(error);

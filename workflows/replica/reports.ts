@@ -1,9 +1,11 @@
 /** Reports a migration's state to its rollout, whenever that matters to the rollout. */
+import { idsOf } from '../../core/decisions/decision.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { replicaAccount } from './account.ts';
+import { isPaused } from './decisions.ts';
 import { effectOf } from './effect.ts';
 import { isOverdue, outageOf } from './outage.ts';
 import { hasEndedErased } from './reversion.ts';
@@ -64,14 +66,13 @@ function fingerprint(state: ReplicaState): readonly unknown[] {
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
     [state.trouble.restart !== undefined, isOverdue(state)],
-    [state.controls.holds, state.trouble.restart?.isGivenUp],
+    [idsOf(state.decisions), isPaused(state), state.trouble.restart?.isGivenUp],
   ];
 }
 
 /** A paused copy is still a running step, so the workflow has no wait to show for it. */
-export function isPausedInStep({ waiting, stage, controls }: ReplicaState): boolean {
-  const { paused } = controls;
-  return paused && waiting === null && stage === 'running';
+export function isPausedInStep(state: ReplicaState): boolean {
+  return isPaused(state) && state.waiting === null && state.stage === 'running';
 }
 
 /** Whether the only change is that a wait is over. */
@@ -108,6 +109,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
       (view?.rollingBack === true || outcome !== null) && { isRescued: true }),
     ...(state.trouble.isRestarted && { isRestarted: true }),
     accounts: [replicaAccount(state)],
+    ...(state.decisions.length > 0 && { decisions: state.decisions }),
     ...outageOf(state),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),

@@ -1,9 +1,9 @@
 /** The requests that operators and the migration's rollout may send to it. */
-import { setHandler } from '@temporalio/workflow';
+import { setHandler, uuid4 } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
-import { clusterWorkflowId, replicaText } from '../../core/ids.ts';
-import { authored, holdId, isInherited } from '../../core/migration/holds.ts';
+import { decisionOf, liftOf } from '../../core/decisions/decision.ts';
+import { replicaText } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
@@ -13,14 +13,15 @@ import {
   statusQuery,
   type Allowance,
   type CoordinateRequest,
-  type Decision,
   type LeaseAnswer,
   type Lifting,
   type MemberOrder,
   type Operation,
+  type Passing,
+  type Reasoned,
 } from '../messages.ts';
-import { addPasses, requireGate, type PassRequest } from '../shared/gate-passes.ts';
-import { holdsOf, requireNamed } from '../shared/holds.ts';
+import { endedBy, requireNamed, requireRoom } from '../shared/decisions.ts';
+import { passOf, requireGate, type PassRequest } from '../shared/gate-passes.ts';
 import { onSignal, repeatUpdates, serveSignals, type SignalHandler } from '../shared/inbox.ts';
 import {
   applyRequest,
@@ -33,7 +34,14 @@ import {
 import { takeSigned } from '../shared/signed-orders.ts';
 import { replicaAccount } from './account.ts';
 import type { MigrationLog } from './audit-lines.ts';
-import { addPause, allowOverrides, countResume, liftPause, throttleTo } from './parts/controls.ts';
+import {
+  endRollback,
+  isPaused,
+  noteRollback,
+  passRolloutHolds,
+  takeDecisions,
+} from './decisions.ts';
+import { allowOverrides, countResume, throttleTo } from './parts/controls.ts';
 import {
   decide,
   decideFirst,
@@ -53,6 +61,7 @@ import {
   isPresentProof,
   isRollbackHeld,
   isSoaking,
+  modeOf,
   never,
   offeredLosses,
   phaseOf,
@@ -75,7 +84,7 @@ export interface ReplicaRequests {
   passGate: PassRequest;
   throttle: { readonly bytesPerSecond: number | null };
   approveCutover: ProofName;
-  rollback: Because;
+  rollback: Because & Passing;
   /** Cancels a rollback before its cutover: the replica stays on the target. */
   cancelRollback: Because;
   /** Answers a step that waits because a disk was lost, wiped or restored. */
@@ -88,18 +97,21 @@ export interface ReplicaRequests {
 
 export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   pause: {
+    check: (state) => requireRoom(state, 'paused'),
     apply: (state, given) => {
-      addPause(state, given);
+      takeDecisions(state, [decisionOf('paused', state.subject, given)]);
       // While a failed start is repeated, a pause only suspends that. The failure still needs a
       // resume.
-      if (state.trouble.restart === undefined && !staysFailed(state, given)) endOperatorWait(state);
+      if (state.trouble.restart === undefined && !staysFailed(state)) endOperatorWait(state);
     },
   },
   resume: {
-    check: (state, given) => requireNamed(replicaAccount(state), given),
+    check: (state, given) => requireNamed(state, given),
     apply: (state, given) => {
       const isAsked = state.waiting?.kind === 'approval';
-      if (!lift(state, given)) return;
+      const ends = 'order' in given ? [] : endedBy(state, given);
+      takeDecisions(state, liftOf(state.subject, ends, given));
+      if (isPaused(state)) return;
       countResume(state);
       noteResumed(state, phaseOf(state));
       askAgentsAgain(state);
@@ -119,7 +131,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   passGate: {
     check: (state, { gate }) =>
       requireGate(replicaText(state.input.replica), state.gateNames, gate),
-    apply: (state, given) => addPasses(state, [given]),
+    apply: (state, given) => takeDecisions(state, passOf(state, given)),
   },
   throttle: {
     apply: (state, { bytesPerSecond }) => throttleTo(state, bytesPerSecond),
@@ -148,7 +160,11 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       require(state, isOpen || isRefused || isReverted(state), 'roll back', required);
     },
     apply: (state, given) => {
-      decide(state, 'rollback', decisionOf(given));
+      decide(state, 'rollback', requestedOf(given));
+      if (!('order' in given)) noteRollback(state, given);
+      // No node is down in a live migration, so a rollout's hold keeps none down.
+      const passesAll = !('order' in given) || modeOf(state) === 'live';
+      passRolloutHolds(state, passesAll ? undefined : (given.passes ?? []));
       endOperatorWait(state);
     },
   },
@@ -160,7 +176,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       require(state, isOpen, 'cancel the rollback of', required);
     },
     apply: (state, given) => {
-      decide(state, 'forward', decisionOf(given));
+      decide(state, 'forward', requestedOf(given));
+      endRollback(state, given);
       allowTurn(state);
       endOperatorWait(state);
     },
@@ -177,7 +194,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       });
     },
     apply: (state, given) => {
-      decide(state, 'acceptance', { ...decisionOf(given), loss: given.loss });
+      decide(state, 'acceptance', { ...requestedOf(given), loss: given.loss });
       endOperatorWait(state);
     },
   },
@@ -190,15 +207,20 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       require(state, !isFinalizeGated(state), 'finalize', required);
     },
     apply: (state, given) => {
-      if (isRollbackHeld(state)) withdraw(state, 'rollback');
-      decide(state, 'complete', decisionOf({ ...given, reason: '' }));
+      if (isRollbackHeld(state)) {
+        withdraw(state, 'rollback');
+        endRollback(state, given);
+      }
+      decide(state, 'complete', requestedOf({ ...given, reason: '' }));
       endOperatorWait(state);
       noteCancelled(state, false);
     },
   },
   abandon: {
     apply: (state, given) => {
-      decide(state, 'abandon', authored(given, Date.now()));
+      const abandon = decisionOf('abandoned', state.subject, given);
+      decide(state, 'abandon', abandon);
+      if (!('order' in given)) takeDecisions(state, [abandon]);
     },
   },
 };
@@ -234,7 +256,7 @@ export function serveReplica(state: ReplicaState, log: MigrationLog, kept: Keepi
   );
   setHandler(statusQuery, () => replicaStatus(state));
   serveUpdates(state, replicaRequests, {
-    isPaused: () => state.controls.paused,
+    isPaused: () => isPaused(state),
     accounts: () => [replicaAccount(state)],
     untilDurable: () => kept.untilRequestsStored(),
     accept,
@@ -250,7 +272,9 @@ export function cancelReplica(state: ReplicaState): void {
   const decision = { by: 'cancel', reason: 'workflow cancelled' };
   if (view === null && state.earlier?.soak !== undefined) noteCancelled(state, true);
   else if (view === null && state.earlier?.record === undefined)
-    decideFirst(state, 'abandon', decision);
+    takeDecisions(state, [
+      decisionOf('abandoned', state.subject, { ...decision, operationId: uuid4() }),
+    ]);
   else if (view === null) decideFirst(state, 'rollback', decision);
   else if (isBeforeCutover(positionOf(view))) decideFirst(state, 'rollback', decision);
   else noteCancelled(state, true);
@@ -292,6 +316,7 @@ function isMeant(
 function obey(state: ReplicaState, order: MemberOrder): void {
   if (!isMeant(state, order) || !isNew(state, order)) return;
   takeSigned(state, order);
+  takeDecisions(state, order.decisions);
   allowOverrides(state, order.site?.allow);
   state.rollout.asked += 1;
   if (order.roster !== undefined) state.node.roster = order.roster;
@@ -310,28 +335,13 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     const isPossible = !isOutdated && (isOpen || canRollBack(state));
     if ((isPossible && state.decided.rollback === null) || isReverted(state))
       replicaRequests.rollback.apply(state, order);
+    else if (!isOutdated) passRolloutHolds(state, order.passes ?? []);
   } else if (order.order === 'complete') {
     // Only an operator's finalize, and not the rollout's, replaces a pending rollback.
     const isOutdated = isRollbackHeld(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
-  } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
-    lift(state, order);
-  } else if (order.order === 'resume') replicaRequests.resume.apply(state, order);
-  else
-    replicaRequests.pause.apply(state, {
-      ...order,
-      by: clusterWorkflowId(state.input.replica.cluster),
-    });
-}
-
-/** @returns whether no hold is left */
-function lift(state: ReplicaState, given: Lifting): boolean {
-  const before = holdsOf(state.controls).map(holdId);
-  liftPause(state, given);
-  const { kept } = state;
-  if (kept.liftedUnread && !state.controls.paused)
-    kept.liftedUnread = [...kept.liftedUnread, ...before];
-  return !state.controls.paused;
+  } else if (order.order === 'resume' && !keepsFailure(state, order.keepsFailuresFromMs))
+    replicaRequests.resume.apply(state, order);
 }
 
 /**
@@ -346,13 +356,11 @@ function keepsFailure({ waiting, trouble }: ReplicaState, fromMs = never): boole
 
 /**
  * Returns whether a pause must leave the failure in place (ROLL-6). A pause does not hold a change
- * of direction or an acceptance, so those would be retried. A rollout pauses no failed member, so
- * its order has crossed the report of the failure.
+ * of direction or an acceptance, so those would be retried.
  */
-function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean {
+function staysFailed(state: ReplicaState): boolean {
   if (state.trouble.problem === null && state.earlier?.failure === undefined) return false;
-  const wouldRetry = requestedDirection(state) !== null || state.decided.acceptance !== null;
-  return wouldRetry || isInherited(given);
+  return requestedDirection(state) !== null || state.decided.acceptance !== null;
 }
 
 /**
@@ -394,6 +402,6 @@ function require(state: ReplicaState, holds: boolean, action: string, required: 
   refuse('migration.illegal-action', { action, replica, required, actual });
 }
 
-function decisionOf(given: Operation & Decision): Requested {
+function requestedOf(given: Operation & Reasoned): Requested {
   return { by: given.by, reason: given.reason, ...('order' in given && { isOrdered: true }) };
 }

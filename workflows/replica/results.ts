@@ -13,9 +13,10 @@ import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
+import { passIfServing, restoreControl } from './decisions.ts';
 import { foundRecord } from './ownership.ts';
-import { restoreControl } from './parts/controls.ts';
 import { decide, decideFirst, expireApproval, withdraw } from './parts/decided.ts';
+import { noteBeginning, noteEnd, noteRecordedReason, noteResult } from './parts/steps.ts';
 import {
   askAfter,
   forgetHolders,
@@ -34,7 +35,6 @@ import {
   SoakState,
   type ReplicaState,
 } from './state.ts';
-import { noteBeginning, noteEnd, noteRecordedReason, noteResult } from './parts/steps.ts';
 
 /** A check that finds open files is repeated after another stop; then an operator is asked. */
 const checksBeforeAsking = 3;
@@ -61,6 +61,7 @@ export function takeView(state: ReplicaState, view: BindingView, nowMs: number):
   const mode = view.phase === 'ended' ? state.view?.mode : undefined;
   state.view = mode === undefined ? view : { ...view, mode };
   state.machine.step = Math.max(state.machine.step, view.step);
+  passIfServing(state);
   if (view.phase !== 'ended') noteRecordedReason(state, view.rollbackReason);
   if (isSoaking(state) && state.trouble.suspended !== undefined) {
     const { rollback, problem } = state.trouble.suspended;
@@ -96,7 +97,7 @@ export function afterOwn(
   // Drop a finalize that was requested before the phase was known, unless the replica soaks and was
   // not reverted.
   if (isFirst && (!isSoaking(state) || wasReverted)) withdraw(state, 'complete');
-  if (control !== null) restoreControl(state, control, isFirst);
+  if (control !== null) restoreControl(state, control);
 }
 
 /** Notes the outcome that the machine reports. It is `abandoned` only after an adoption. */

@@ -2,6 +2,7 @@
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
+import { isPaused } from './decisions.ts';
 import type { ReplicaAction } from './next-action.ts';
 import { phaseOf, rollbackReasonOf, type ReplicaState } from './state.ts';
 import { warningOf } from './status.ts';
@@ -46,10 +47,10 @@ export function showReplica(state: ReplicaState): () => boolean {
 }
 
 /** A copy that is paused is still a running step, so the workflow has no wait. */
-function listedState({ waiting, stage, controls }: ReplicaState): string {
-  const { paused } = controls;
+function listedState(state: ReplicaState): string {
+  const { waiting, stage } = state;
   if (waiting !== null) return `waiting-${waiting.kind}`;
-  return paused && stage !== 'ended' ? 'waiting-paused' : stage;
+  return isPaused(state) && stage !== 'ended' ? 'waiting-paused' : stage;
 }
 
 /** Explains the outcome by a warning of finalize, a request, or the difference that was found. */

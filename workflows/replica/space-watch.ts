@@ -14,6 +14,7 @@ import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import type { NoticeEvent } from '../shared/notices.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { ReplicaAction } from './action.ts';
+import { isPaused } from './decisions.ts';
 import { isOwned } from './ownership.ts';
 import { isReverted } from './reversion.ts';
 import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
@@ -127,5 +128,5 @@ function wantsTrim(state: ReplicaState): boolean {
     addOverrides(state.controls, state.input.policy.allow),
     'trim-source',
   );
-  return isPermitted && !state.controls.paused && lowSpaceOf(state)?.mayTrim === true;
+  return isPermitted && !isPaused(state) && lowSpaceOf(state)?.mayTrim === true;
 }

@@ -9,7 +9,8 @@ import type {
   Marked,
   ProofName,
 } from '../../activities/contract.ts';
-import type { GatePass } from '../../core/gates/gates.ts';
+import type { Ledger } from '../../core/decisions/ledger.ts';
+import { replicaWorkflowId } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { lastSighting } from '../../core/migration/sighting.ts';
@@ -30,11 +31,11 @@ import type { KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import type { MigrationGates } from '../../schemas/gates.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
-  Decision,
   GroupRoster,
   MigrateReplicaRequest,
   MigrationOutcome,
   MigrationStatus,
+  Reasoned,
   Waiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
@@ -53,6 +54,8 @@ import { Trouble, type Problem } from './parts/trouble.ts';
 export const never = Number.MAX_SAFE_INTEGER;
 
 export class ReplicaState {
+  /** Its workflow id. */
+  readonly subject: string;
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
@@ -99,11 +102,11 @@ export class ReplicaState {
   readonly storing: Storing = { stage: 'reading', version: 0 };
   /** What an earlier workflow's checkpoint has, until this one owns the replica. */
   earlier?: KeptProgress;
-  readonly kept: KeptPauses;
+  /** Changed in decisions.ts. */
+  decisions: Ledger = [];
   readonly freezes = new Freezes();
   gateNames?: MigrationGates;
   readonly gates = new Gates();
-  passedGates: readonly GatePass[] = [];
   /** The pending audit lines, and whether the store answers. */
   readonly log: LogState<never> = { lines: [], problem: null };
   /** What has been notified. */
@@ -119,6 +122,7 @@ export class ReplicaState {
   /** @param nowMs the start of the run. Report numbers begin there, above those of earlier runs */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
     const { input, inputDigest, coordinator = null, rollback = null, resume, roster } = request;
+    this.subject = replicaWorkflowId(input.replica);
     this.input = input;
     this.inputDigest = inputDigest;
     this.searchAttributes = request.searchAttributes ?? [];
@@ -137,7 +141,6 @@ export class ReplicaState {
     if (request.hasFinalizeGate) this.rollout.hasFinalizeGate = true;
     this.controls = new Controls(request);
     decide(this, 'rollback', rollback);
-    this.kept = { liftedUnread: this.hasStore ? [] : null, standing: null, recorded: [] };
     this.operationIds = resume === undefined ? [] : [resume.operationId];
   }
 }
@@ -152,16 +155,6 @@ export interface RescueState {
   isRescued: boolean;
   /** The last rescue that this workflow has found when it took its replica back. */
   found?: FoundRescue;
-}
-
-/** What a migration knows of the pauses that the control store keeps for it (kept-holds.ts). */
-export interface KeptPauses {
-  /** The ids of the holds that were lifted while the store had not answered. Null once it has. */
-  liftedUnread: readonly string[] | null;
-  /** The operation of a member's last kept pause, until its lifting is recorded. */
-  standing: string | null;
-  /** The ids of a member's pauses that the store has, or is about to get. */
-  recorded: readonly string[];
 }
 
 export class MachineState {
@@ -229,7 +222,7 @@ interface Reversion {
   /** Why the last attempt to continue has failed. */
   readonly obstacle: string | null;
   /** The rollback that had been decided before. */
-  readonly rollback: Decision | null;
+  readonly rollback: Reasoned | null;
   /** An operator has chosen to continue. */
   readonly isAllowed: boolean;
 }

@@ -9,6 +9,7 @@ import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { shownGates } from '../shared/gate-rules.ts';
 import { replicaAccount } from './account.ts';
+import { bindingHolds, isPaused } from './decisions.ts';
 import { effectOf } from './effect.ts';
 import { alarmFindings } from './host-alarms.ts';
 import { mayBeRescued } from './keep-alive.ts';
@@ -35,7 +36,7 @@ export const endedByResume: readonly Waiting['kind'][] = ['paused', 'failed', 'h
 
 export function replicaStatus(state: ReplicaState): MigrationStatus {
   const { input, rollout, machine, stage, view, waiting } = state;
-  const { paused } = state.controls;
+  const [heldBy] = bindingHolds(state);
   const { approval } = state.decided;
   const { outcome } = state;
   const { bytesPerSecond } = state.controls;
@@ -49,8 +50,8 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     phase,
     view,
     waiting,
-    paused,
-    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
+    paused: heldBy !== undefined,
+    ...(heldBy && { heldBy }),
     ...(stage === 'running' && mayBeRescued(state) && { mayBeRescued: true }),
     accounts: [shownAccount(state)],
     bytesPerSecond,
@@ -122,7 +123,7 @@ function requestedOf(state: ReplicaState): 'rollback' | 'finalize' | null {
 
 function actionsOf(state: ReplicaState): string[] {
   const { stage, waiting, view, rollout } = state;
-  const { paused } = state.controls;
+  const paused = isPaused(state);
   if (stage === 'ended') return [];
   if (isReverted(state)) return ['resume --allow reverted-machine', 'abandon'];
   const isOperators = rollout.coordinator === null || rollout.isGone;

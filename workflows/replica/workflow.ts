@@ -31,7 +31,6 @@ import { keepLocks, releaseLocks } from './group-locks.ts';
 import { holdQuestion } from './held.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
 import { keepAlive, mayBeRescued, tellOfAbandon } from './keep-alive.ts';
-import type { KeptHolds } from './kept-holds.ts';
 import { nextAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { decideFirst } from './parts/decided.ts';
@@ -41,6 +40,7 @@ import { reasonOf, show, showReplica } from './shown.ts';
 import { countSoak } from './soak-time.ts';
 import { watchingSpace } from './space-watch.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
+import { StoredMigration } from './stored-migration.ts';
 
 export async function migrateReplica(
   argument: MigrateReplicaRequest | MigrationCheckpoint,
@@ -54,7 +54,7 @@ export async function migrateReplica(
 async function migrate(
   state: ReplicaState,
   log: MigrationLog,
-  kept: KeptHolds,
+  kept: StoredMigration,
 ): Promise<MigrateReplicaResult> {
   const outbox = new Outbox();
   const holdCheck = new HoldCheck(state, holdQuestion(state));
@@ -71,7 +71,7 @@ async function migrate(
     () => soakQuestion(state, Date.now()),
     (reason) => decideFirst(state, 'rollback', { by: 'quorumshift', reason }),
   );
-  const untilRead = kept.follow();
+  const untilRead = kept.read();
   if (untilRead !== null) await untilRead;
 
   let refusal: unknown = null;

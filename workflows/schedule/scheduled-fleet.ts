@@ -19,7 +19,7 @@ import {
   scheduleWatchWorkflowId,
 } from '../../core/ids.ts';
 import { freezeText } from '../../core/migration/freezes.ts';
-import { holdText } from '../../core/migration/holds.ts';
+import { decisionText } from '../../core/decisions/decision.ts';
 import { strictTerms } from '../../core/migration/overrides.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
@@ -166,7 +166,7 @@ function skipFor(
 ): Promise<ScheduledFleetResult> {
   if ('freeze' in obstacle) return giveUp(run, 'skipped', freezeText(obstacle.freeze));
   const { rolloutId, subject, hold } = obstacle;
-  const held = holdText(hold, subject.startsWith('fleet/') ? 'it' : subjectText(subject));
+  const held = decisionText(hold, subject.startsWith('fleet/') ? 'it' : subjectText(subject));
   const why = `rollout ${rolloutId} of fleet ${run.fleet} is interrupted, and ${held}. Every run is skipped until that rollout has continued: follow "quorumshift fleet status ${run.fleet}".`;
   return giveUp(run, 'skipped', why);
 }

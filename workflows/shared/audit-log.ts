@@ -5,7 +5,7 @@
 import { CancellationScope, condition, sleep } from '@temporalio/workflow';
 
 import type { AuditEntry } from '../../activities/contract.ts';
-import type { Decision, RolloutWaiting, WithTotals } from '../messages.ts';
+import type { Reasoned, RolloutWaiting, WithTotals } from '../messages.ts';
 import { failureOf, hasFailedWith } from './failures.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './wait-for-event.ts';
@@ -30,6 +30,17 @@ const freshMs = 2_000;
 
 /** While the store is unavailable, other work is decided again after this time. */
 const againMs = 60_000;
+
+const actions = new Map([
+  ['approveCutover', 'approve'],
+  ['continuePart', 'continue-part'],
+  ['passGate', 'pass-gate'],
+]);
+
+/** The action in the audit line of the request with this name. */
+export function actionOf(request: string): string {
+  return actions.get(request) ?? request;
+}
 
 export interface LogState<Request> {
   /** Oldest first; none of them is durable yet. */
@@ -165,7 +176,7 @@ export async function untilStored<Answer>(
  * condition that it registers is never removed.
  */
 export function unlessAbandoned<Result>(
-  state: { readonly abandon?: Decision | null },
+  state: { readonly abandon?: Reasoned | null },
   work: Promise<Result>,
 ): Promise<Result | null> {
   return Promise.race([work, condition(() => state.abandon != null).then(() => null)]);

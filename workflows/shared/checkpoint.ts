@@ -7,6 +7,7 @@
 import { CancellationScope, condition, proxyLocalActivities } from '@temporalio/workflow';
 
 import type { MarkActivities } from '../../activities/control/mark-checkpoint.ts';
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import type {
   Checkpoint,
   InboxMessage,
@@ -51,6 +52,7 @@ function markOf(before: object, now: Checkpoint): Mark {
 export interface Receiving<Request> {
   inbox: readonly InboxMessage[];
   operationIds: readonly string[];
+  decisions: Ledger;
   readonly log: LogState<Request>;
 }
 
@@ -58,17 +60,19 @@ export interface Receiving<Request> {
 export function inFlightOf({
   inbox,
   operationIds,
+  decisions,
   log,
 }: Receiving<Pick<InboxMessage, 'name' | 'given'>>): Pick<
   InFlight,
-  'inbox' | 'lines' | 'operationIds'
+  'inbox' | 'lines' | 'operationIds' | 'decisions'
 > {
-  return { inbox, operationIds, lines: log.lines.filter(({ entry }) => !entry.ending) };
+  return { inbox, operationIds, decisions, lines: log.lines.filter(({ entry }) => !entry.ending) };
 }
 
 export function restoreInFlight<Request>(state: Receiving<Request>, given: InFlight): void {
   state.inbox = given.inbox;
   state.operationIds = given.operationIds;
+  state.decisions = given.decisions;
   // These requests were checked when the run accepted them.
   state.log.lines = given.lines as LogState<Request>['lines'];
 }

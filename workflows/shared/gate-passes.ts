@@ -1,10 +1,9 @@
 /** A person's decision to let a run pass a gate from then on (ROLL-10). */
+import { decisionOf, type Decision, type DecisionRequest } from '../../core/decisions/decision.ts';
+import { concerning } from '../../core/decisions/ledger.ts';
 import { namedGates, type GateNames, type GatePass } from '../../core/gates/gates.ts';
+import type { Decided } from './decisions.ts';
 import { refuse } from './requests.ts';
-
-export interface Passing {
-  passedGates: readonly GatePass[];
-}
 
 /** The payload of the update `passGate`. */
 export type PassRequest = Pick<GatePass, 'gate' | 'reason'>;
@@ -20,19 +19,20 @@ export function requireGate(subject: string, names: GateNames | undefined, gate:
   });
 }
 
-/** The first pass of a gate stands. */
-export function addPasses(state: Passing, passes: readonly GatePass[] = []): void {
-  for (const { gate, by, reason } of passes)
-    if (!isPassed(state, gate)) state.passedGates = [...state.passedGates, { gate, by, reason }];
+/** The record of the request. Empty if the gate is passed already, because the first pass stands. */
+export function passOf(state: Decided, given: PassRequest & DecisionRequest): Decision[] {
+  const { gate } = given;
+  return isPassed(state, gate) ? [] : [{ ...decisionOf('passed', state.subject, given), gate }];
 }
 
-export function isPassed({ passedGates }: Readonly<Passing>, gate: string): boolean {
-  return passedGates.some((one) => one.gate === gate);
+export function isPassed(state: Decided, gate: string): boolean {
+  return passesOf(state).passedGates?.some((one) => one.gate === gate) === true;
 }
 
-/** The field of a checkpoint or a status. */
-export function passesOf({ passedGates }: Readonly<Passing>): {
-  passedGates?: readonly GatePass[];
-} {
+/** The field of a status or a report. It includes the passes of a cluster's fleet. */
+export function passesOf({ decisions, subject }: Decided): { passedGates?: readonly GatePass[] } {
+  const passedGates = concerning(decisions, subject).flatMap(({ gate, by, reason }) =>
+    gate === undefined ? [] : { gate, by, reason },
+  );
   return passedGates.length === 0 ? {} : { passedGates };
 }

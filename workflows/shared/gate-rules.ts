@@ -6,7 +6,8 @@ import type { GateMoment, GateRecord, GateSubject, WithGates } from '../../core/
 import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
 import { momentTexts } from '../../core/view/gate-view.ts';
 import type { GateProgress, GateRound } from '../../schemas/gates.ts';
-import { passesOf, type Passing } from './gate-passes.ts';
+import type { Decided } from './decisions.ts';
+import { passesOf } from './gate-passes.ts';
 
 export class Gates {
   progress: GateProgress = { answers: [], rounds: [], soakedMs: 0 };
@@ -186,7 +187,7 @@ function essenceOf(progress: GateProgress | undefined, soakSeconds: number): str
   ]);
 }
 
-export function shownGates(state: Whole & Passing): WithGates {
+export function shownGates(state: Whole & Decided): WithGates {
   const { answers } = state.gates.progress;
   return { ...(answers.length > 0 && { gates: answers }), ...passesOf(state) };
 }

@@ -6,6 +6,8 @@
 import { condition, defineSignal, setHandler, workflowInfo } from '@temporalio/workflow';
 
 import type { RecallRequest } from '../../control/runs/recall-run.ts';
+import type { Hold } from '../../core/decisions/decision.ts';
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import {
   comingAfter,
   freezesFreshMs,
@@ -14,7 +16,6 @@ import {
   type RunFreeze,
 } from '../../core/migration/freezes.ts';
 import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
-import type { KeptHold } from '../../core/migration/holds.ts';
 import { freezeLifted } from '../../core/temporal/freeze-lifted.ts';
 import { keptHoldSignal } from '../messages.ts';
 import { untilStored, type LogState } from './audit-log.ts';
@@ -71,10 +72,8 @@ export interface HoldQuestion {
   /** Whether the run waits for a freeze, so that the store is asked again and again. */
   readonly isFrozen: () => boolean;
   readonly longestPollMs?: number;
-  /** Takes a kept hold. Absent if the run gets those only at its start and by signals. */
-  readonly take?: (hold: KeptHold) => void;
-  /** Counts the resumes, each of which outdates an answer; null while one is being stored. */
-  readonly resumes?: () => number | null;
+  /** Takes the store's decisions. Absent if the run gets those only at its start and by signals. */
+  readonly take?: (decisions: Ledger) => void;
 }
 
 export class HoldCheck {
@@ -103,19 +102,15 @@ export class HoldCheck {
     if (this.#isAsking) return;
     this.#isAsking = true;
     const state = this.#state;
-    const { request, take, resumes = () => 0 } = this.#question;
-    await condition(() => resumes() !== null);
-    const [askedMs, before] = [Date.now(), resumes()];
+    const { request, take } = this.#question;
+    const askedMs = Date.now();
     const asked = { subject: workflowInfo().workflowId, onlyHolds: true, ...request() };
     const answer = await untilStored(state, () => storeCalls().recallRun(asked));
-    const { keptHolds = [], freezes = [], nowMs = askedMs } = answer;
+    const { decisions, freezes = [], nowMs = askedMs } = answer;
     // The store has read its clock at some time between the question and the answer.
     const skewMs = nowMs - Math.min(Date.now(), Math.max(askedMs, nowMs));
-    Object.assign(state.freezes, { known: freezes, skewMs });
-    if (resumes() === before) {
-      for (const hold of keptHolds) take?.(hold);
-      state.freezes.askedMs = askedMs;
-    }
+    Object.assign(state.freezes, { known: freezes, skewMs, askedMs });
+    take?.(decisions);
     this.#isAsking = false;
     state.news += 1;
   }
@@ -139,7 +134,7 @@ export class HoldCheck {
  * A client sends the signal after it has stored the hold, and so does the store worker.
  * @param runId a signal for another run of the same name is ignored
  */
-export function onKeptHold(runId: () => string, take: (hold: KeptHold) => void): SignalHandler {
+export function onKeptHold(runId: () => string, take: (hold: Hold) => void): SignalHandler {
   return onSignal(keptHoldSignal, ({ id, hold }) => {
     if (id === runId()) take(hold);
   });

@@ -5,6 +5,7 @@
  */
 import { ApplicationFailure, defineUpdate, setHandler } from '@temporalio/workflow';
 
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import { fail, type ErrorCode, type ErrorDetails } from '../../core/errors.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { Account } from '../../core/situation/answers.ts';
@@ -16,6 +17,7 @@ const rememberedOperations = 500;
 
 /** The part of every workflow's state that concerns requests. */
 export interface Requestable extends Carrying {
+  readonly decisions: Ledger;
   /** Ids of the newest operations: each counts once, in whichever run it arrives. */
   operationIds: readonly string[];
   /** Raised by anything that may change the next action. */
@@ -77,15 +79,18 @@ export function serveUpdates<State extends Requestable, Requests>(
       if (!isNew(state, given)) return { fresh: false };
       takeSigned(state, given);
       const before = name === 'resume' && accounts && { accounts: accounts() };
-      accept({ name, given: { atMs: Date.now(), ...given } });
+      accept({ name, given: { ...given, atMs: Date.now() } });
       return { fresh: true, paused: isPaused() && name !== 'resume', ...before };
     };
     const answer = (given: Given): Accepted | Promise<Accepted> => {
+      const known = state.decisions;
       const accepted = take(given);
+      const unstored = state.decisions.filter((one) => !known.includes(one));
       const durable = untilDurable();
       return (
-        durable?.then((isDurable) => (isDurable ? accepted : { ...accepted, isDurable })) ??
-        accepted
+        durable?.then((isDurable) =>
+          isDurable ? accepted : { ...accepted, isDurable, unstored },
+        ) ?? accepted
       );
     };
     const handler = (given: Given) =>

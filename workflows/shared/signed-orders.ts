@@ -25,9 +25,9 @@ export function signedOf({ signed }: Signed): Signed {
 }
 
 /**
- * As {@link signedOf}, for an order to a child. A pause or a throttle needs no signature, and omits
+ * As {@link signedOf}, for an order to a child. A decision or a throttle needs no signature, and omits
  * the field because an emergency stop sends thousands of messages.
  */
 export function signedFor(state: Signed, { order }: { readonly order: string }): Signed {
-  return order === 'pause' || order === 'throttle' ? {} : signedOf(state);
+  return order === 'decide' || order === 'throttle' ? {} : signedOf(state);
 }

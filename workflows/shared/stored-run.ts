@@ -5,6 +5,7 @@
  */
 import { CancellationScope, condition, sleep, workflowInfo } from '@temporalio/workflow';
 
+import type { Ledger } from '../../core/decisions/ledger.ts';
 import type { InFlight } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { LogState } from './audit-log.ts';
@@ -22,14 +23,20 @@ export interface Storing {
   isRestored?: true;
   /** The version that was sent last. */
   version: number;
-  /** The run was restored as paused or stopped, so its children may still be paused. */
-  wasHeld?: boolean;
   /** When the run's first workflow began. */
   firstStartedMs?: number | undefined;
 }
 
 export interface Stored {
   readonly storing: Storing;
+}
+
+export interface StoredRun<Run = KeptRun> {
+  readonly id: string;
+  /** Null removes the run from the store. */
+  readonly run: Run | null;
+  /** They are added to those that the store has. */
+  readonly decisions: Ledger;
 }
 
 /** A store that has refused the run is asked again after this time. */
@@ -51,10 +58,6 @@ export function noteRestored({ storing }: Stored, checkpoint: InFlight): void {
   if (!checkpoint.needsStore) storing.isRestored = true;
 }
 
-export function noteHeld({ storing }: Stored): void {
-  storing.wasHeld = true;
-}
-
 export function wasStored({ storing }: Stored): boolean {
   return storing.stage === 'stored';
 }
@@ -72,13 +75,10 @@ export function wasRequested(
 
 /**
  * Runs alongside a workflow until it ends.
- * @param stored returns null to remove the run from the store, and undefined to leave it as it is
+ * @param stored returns undefined to leave the store as it is
  * @returns whether the store has the present decisions
  */
-export function keepStored(
-  state: Stored,
-  stored: () => { readonly id: string; readonly run: KeptRun | null } | undefined,
-): () => boolean {
+export function keepStored(state: Stored, stored: () => StoredRun | undefined): () => boolean {
   const present = () => (state.storing.stage === 'reading' ? undefined : stored());
   let isSent = (): boolean => true;
   // A cancelled rollout still stores what it decides.

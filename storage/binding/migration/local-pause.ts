@@ -9,7 +9,7 @@ import { z } from 'zod';
 
 import { fail, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText, rolloutIdOf } from '../../../core/ids.ts';
-import { authored, unknownAuthor, type Authored } from '../../../core/migration/holds.ts';
+import { authored, unknownAuthor, type Authored } from '../../../core/decisions/decision.ts';
 import { pausedLocally, type LocalPause } from '../../../core/migration/machine-notes.ts';
 import { printedWord } from '../../../core/text/shell-word.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';

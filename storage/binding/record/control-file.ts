@@ -9,9 +9,9 @@
  */
 import { z } from 'zod';
 
+import type { PlainHold } from '../../../core/decisions/decision.ts';
 import { fail } from '../../../core/errors.ts';
-import type { Hold } from '../../../core/migration/holds.ts';
-import { holdSchema } from '../../../schemas/situation.ts';
+import { holdSchema } from '../../../schemas/decision.ts';
 import { readWhole, writeDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import type { RateLimit } from '../../image/rate-limit.ts';
@@ -70,7 +70,7 @@ export async function readControl(
 export async function writeControl(
   store: RecordStore,
   request: BulkControl,
-  holds: readonly Hold[] = [],
+  holds: readonly PlainHold[] = [],
 ): Promise<void> {
   const { files, directory } = store;
   await store.locked(async () => {
@@ -88,7 +88,7 @@ export async function writeControl(
 export async function readHolds(
   { files, directory }: RecordStore,
   order: BulkControl['order'],
-): Promise<Hold[] | null> {
+): Promise<PlainHold[] | null> {
   const found = await readWhole(files, directory.holds, maxHoldsBytes)
     .then((bytes) => holdsSchema.parse(JSON.parse(String(bytes))))
     .catch(() => null);

@@ -8,13 +8,14 @@ import { createGateActivities } from '../../../activities/control/gate-activitie
 import { createSignalActivities } from '../../../activities/control/send-signals.ts';
 import { createStoreActivities } from '../../../activities/control/store-activities.ts';
 import type { AuditPageRequest } from '../../../control/audit/audit-table.ts';
+import type { RunDecision } from '../../../control/runs/decision-table.ts';
 import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
 import { unknownAnswer, type GateAnswer, type GateRequest } from '../../../core/gates/gates.ts';
-import type { FinalReport } from '../../../schemas/http/report.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { Freeze } from '../../../core/migration/freezes.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
+import type { FinalReport } from '../../../schemas/http/report.ts';
 import { NotificationModel } from '../notification-model.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
@@ -44,6 +45,8 @@ export class ControlPlane {
   };
   /** By the id of each entry. */
   readonly auditLog = new Map<string, AuditEntry & { seq: number; at: string }>();
+  /** By the id of the run and that of the decision. */
+  readonly decisions = new Map<string, RunDecision & { isQueued: boolean }>();
   readonly keptRuns = new Map<string, KeptVersion>();
   /** By id, those that are not lifted. */
   readonly freezes = new Map<string, Freeze>();
@@ -82,7 +85,7 @@ export class ControlPlane {
 
   /** As when the store comes back from a backup that is older than the rollout. */
   empty(): void {
-    for (const table of [this.auditLog, this.keptRuns, this.results]) table.clear();
+    for (const table of [this.auditLog, this.decisions, this.keptRuns, this.results]) table.clear();
   }
 
   #work(activities: Activities, task: ActivityTask): Promise<unknown> {
@@ -127,6 +130,10 @@ export class ControlPlane {
     this.#signalled.add(key);
     if (delayMs > 3_000) throw grpcError(status.DEADLINE_EXCEEDED);
   }
+}
+
+function keyOf({ runId, decision }: RunDecision): string {
+  return `${runId} ${decision.id}`;
 }
 
 function grpcError(code: status): Error {
@@ -174,6 +181,18 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
         control.notifications.push(notice);
         if (control.afterNotification) await control.afterNotification();
       },
+    },
+    decisions: {
+      add: async (given: readonly RunDecision[], { isQueued = false } = {}) => {
+        for (const one of given.filter((each) => !control.decisions.has(keyOf(each))))
+          control.decisions.set(keyOf(one), { ...one, isQueued });
+      },
+      withId: async (id: string) =>
+        [...control.decisions.values()].flatMap((one) => (one.runId === id ? one.decision : [])),
+      unconverted: async () => [],
+      queued: async () => [...control.decisions.values()].filter(({ isQueued }) => isQueued),
+      noteDelivered: async (one: RunDecision) =>
+        void control.decisions.set(keyOf(one), { ...one, isQueued: false }),
     },
     runs: {
       put: async (given: KeptVersion) => {

@@ -1,6 +1,6 @@
 /** `pause` and `stop` during an outage: the clients' own code, on the simulated server. */
 import { confirmHold, type Confirmer } from '../../../client/resume/confirm-hold.ts';
-import { HoldDelivery } from '../../../client/resume/deliver-holds.ts';
+import { deliverHolds } from '../../../client/resume/deliver-holds.ts';
 import {
   holdRun,
   holdWithoutTemporal,
@@ -8,7 +8,7 @@ import {
   type Holder,
   type HoldRequest,
 } from '../../../client/resume/hold-run.ts';
-import { keepHold } from '../../../control/runs/kept-holds.ts';
+import { keepHold } from '../../../control/runs/stored-decisions.ts';
 import { fail, QuorumshiftError } from '../../../core/errors.ts';
 import type { Accepted, SentHold } from '../../../workflows/messages.ts';
 import type { Server } from '../temporal/server.ts';
@@ -63,7 +63,7 @@ export class Holding {
     const { world } = this.#server;
     do await world.sleep(10_000);
     while (world.nowMs < this.temporalDownUntilMs || !this.#isStoreUp);
-    await new HoldDelivery().deliver(this.#control.store, (to, sent) => this.#signal(to, sent));
+    await deliverHolds(this.#control.store, (to, sent) => this.#signal(to, sent));
   }
 
   get #isStoreUp(): boolean {

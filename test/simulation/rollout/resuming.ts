@@ -8,6 +8,7 @@ import { revivalOf } from '../../../client/resume/rollout-revival.ts';
 import type { LatestRun, RunSources } from '../../../client/resume/run-sources.ts';
 import { idIn, type RunSubject } from '../../../client/run-names.ts';
 import { recallRun } from '../../../control/runs/recall-run.ts';
+import { liftOf } from '../../../core/decisions/decision.ts';
 import { fail, hasCode } from '../../../core/errors.ts';
 import { subjectText, type ResumeForm } from '../../../core/situation/commands.ts';
 import type { Situation } from '../../../core/situation/situation.ts';
@@ -20,8 +21,10 @@ import type { ControlPlane } from './control-plane.ts';
 export class Resuming {
   readonly sources: RunSources;
   readonly #server: Server;
+  readonly #by: string;
 
-  constructor(server: Server, control: ControlPlane) {
+  constructor(server: Server, control: ControlPlane, by = 'operator') {
+    this.#by = by;
     this.#server = server;
     this.sources = {
       latest: async (workflowId) => latestOf(server, workflowId),
@@ -70,30 +73,43 @@ export class Resuming {
     const id = latestOf(this.#server, workflowId)?.id ?? '';
     return (
       (await this.#continue(workflowId, form, this.#server.newId())) ??
-      resumeRunning(this.sources, subjectOf(workflowId), form, async (sent) => ({
-        ...(await this.#update(workflowId, 'resume', sent)),
-        rolloutId: id,
-      }))
+      resumeRunning(
+        this.sources,
+        subjectOf(workflowId),
+        { ...form, by: this.#by },
+        async (sent) => ({
+          ...(await this.#update(workflowId, 'resume', sent)),
+          rolloutId: id,
+        }),
+      )
     );
   }
 
   #continue(name: string, form: ResumeForm, operationId: string): Promise<Accepted | null> {
-    const start = async (run: InterruptedRun): Promise<boolean> => {
+    const start = async (run: InterruptedRun, lift: readonly string[]): Promise<boolean> => {
       if (run.placed !== undefined) return false;
       const { workflowId, id: rolloutId } = run;
       const { type, request } = await revivalOf(this.sources, run);
       if (this.#server.isRunning(workflowId)) return false;
-      const args = [{ ...request, resume: { operationId, by: 'operator' } }];
+      const resume = { operationId, by: this.#by, lift };
+      const args = [{ ...request, resume, decisions: liftOf(workflowId, lift, resume) }];
       void this.#server.start({ type, workflowId, args, memo: { rolloutId } });
       return true;
     };
-    const continuePart = ({ workflowId }: { workflowId: string }, part: string) =>
-      this.#update(workflowId, 'continuePart', { part });
-    return continueRun({ sources: this.sources, start, continuePart }, subjectOf(name), form);
+    const continuePart = (
+      { workflowId }: { workflowId: string },
+      part: string,
+      lift: readonly string[],
+    ) => this.#update(workflowId, 'continuePart', { part, lift });
+    return continueRun(
+      { sources: this.sources, by: this.#by, start, continuePart },
+      subjectOf(name),
+      form,
+    );
   }
 
   async #update(workflowId: string, name: string, more: object): Promise<Accepted> {
-    const given = { operationId: this.#server.newId(), by: 'operator', ...more };
+    const given = { operationId: this.#server.newId(), by: this.#by, ...more };
     try {
       return (await this.#server.update(workflowId, { name, given })) as Accepted;
     } catch (error) {

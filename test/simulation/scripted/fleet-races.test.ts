@@ -12,7 +12,7 @@ import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet, Setting } from './scripted-fleet.ts';
 
 const { fail } = await import('../../../core/errors.ts');
-const { holdId } = await import('../../../core/migration/holds.ts');
+const { holdId } = await import('../../../core/decisions/decision.ts');
 const { fleetActions } = await import('../../../workflows/fleet/actions.ts');
 const { fleetLine } = await import('../../../workflows/fleet/audit-lines.ts');
 const requests = await import('../../../workflows/fleet/requests.ts');

@@ -1,7 +1,7 @@
 /** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/migration/holds.ts';
+import { holdId } from '../../../core/decisions/decision.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
 

@@ -1,7 +1,7 @@
 /** A request that was answered as done, and what a run has counted, outlive its workflow. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/migration/holds.ts';
+import { holdId } from '../../../core/decisions/decision.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';

@@ -1,7 +1,7 @@
 /** What a migration does when a request crosses a call, and what it sends to locks and rollouts. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/migration/holds.ts';
+import { holdId } from '../../../core/decisions/decision.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import {
   adding,

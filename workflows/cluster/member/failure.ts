@@ -9,8 +9,6 @@ export class FailureHandling {
    * The start time of the last failure that was resumed. Reports that still name it are outdated.
    */
   resumedMs?: number;
-  /** That resume has no effect while an operator holds the member. */
-  declare yieldsToHold?: boolean;
 }
 
 type Whole = { readonly failure: FailureHandling };
@@ -23,12 +21,10 @@ export function retryAfterEnd({ failure }: Whole, wantsRetry: boolean): void {
   failure.wantsRetry = wantsRetry;
 }
 
-export function noteResumedFailure({ failure }: Whole, sinceMs: number, yields = false): void {
+export function noteResumedFailure({ failure }: Whole, sinceMs: number): void {
   failure.resumedMs = sinceMs;
-  failure.yieldsToHold = yields;
 }
 
 export function forgetResume({ failure }: Whole): void {
   delete failure.resumedMs;
-  delete failure.yieldsToHold;
 }

@@ -4,10 +4,6 @@ import type { KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 import type { MemberOrder } from '../../messages.ts';
 
 export class Ordered {
-  /** Paused by this rollout, and not resumed since. */
-  isPaused = false;
-  /** True if the member's machine may keep an interrupted workflow's pause. */
-  mayBePaused = false;
   /** It has been sent the order to roll back. */
   isBack = false;
   /** The permission that was given last: for which proof, and when. */
@@ -29,13 +25,7 @@ export class Ordered {
 type Whole = { readonly ordered: Ordered };
 
 export function noteOrdered({ ordered }: Whole, order: MemberOrder['order']): void {
-  if (order === 'pause') ordered.isPaused = true;
-  if (order === 'resume') Object.assign(ordered, { isPaused: false, mayBePaused: false });
   if (order === 'rollback') ordered.isBack = true;
-}
-
-export function suspectPause({ ordered }: Whole): void {
-  ordered.mayBePaused = true;
 }
 
 export function forgetRollbackOrder({ ordered }: Whole): void {

@@ -13,7 +13,7 @@
  */
 import type { Effect } from '../../../core/migration/compaction.ts';
 import { memberMigrationId } from '../../../core/migration/member-input.ts';
-import type { MemberReport } from '../../messages.ts';
+import type { MemberReport, Reasoned } from '../../messages.ts';
 import {
   isAdopted,
   isBeginning,
@@ -29,7 +29,7 @@ import {
 import { noteHealth, noteSize } from './checked.ts';
 import { noteHeard, noteLost, stopAsking } from './contact.ts';
 import { markHandled, noteResumedFailure, retryAfterEnd } from './failure.ts';
-import { forgetRollbackOrder, withdrawFinalize } from './ordered.ts';
+import { forgetRollbackOrder, noteOrdered, withdrawFinalize } from './ordered.ts';
 import { noteSkippedByOperator } from './removal.ts';
 import { noteTurn } from './turn.ts';
 
@@ -128,10 +128,10 @@ export function retry(member: Own): void {
 /**
  * Notes that it has been sent a resume: the failure that it has reported is over once that arrives.
  */
-export function noteResume(member: Own, yieldsToHold = false): void {
+export function noteResume(member: Own): void {
   const { report } = member;
   if (report?.waiting == null || !needsOperator.includes(report.waiting.kind)) return;
-  noteResumedFailure(member, report.waiting.sinceMs, yieldsToHold);
+  noteResumedFailure(member, report.waiting.sinceMs);
   member.report = withoutResumedFailure(member, report);
 }
 
@@ -236,6 +236,20 @@ export function leaveBehind(member: Own, reason: string): void {
 /** Accepts a rollback that has begun without this workflow's order, so that it is no failure. */
 export function acceptRollback(member: Own, back: Rollback): void {
   member.back = back;
+}
+
+/** Takes a person's rollback of the member itself as if the rollout had ordered it. */
+export function adoptRollback(member: Own, { by, reason }: Reasoned): void {
+  Object.assign(member, { back: { by, reason, next: 'out', sentMs: Date.now() }, reason });
+  noteOrdered(member, 'rollback');
+  retryAfterEnd(member, false);
+}
+
+/** An operator has replaced that rollback with a finalize. */
+export function forgetRollback(member: Own): void {
+  if (member.back === null) return;
+  Object.assign(member, { back: null, reason: null });
+  forgetRollbackOrder(member);
 }
 
 export function noteRollbackSent(member: Own, back: Omit<Rollback, 'sentMs'>): void {

@@ -13,11 +13,6 @@ export class KnownRecord {
    * The machine was reverted to an earlier state, such as a disk snapshot, during this migration.
    */
   wasReverted = false;
-  /**
-   * True if the member was found in its soak, or in a rollback that has stopped its node. The
-   * rollout does not pause such a member while it is finding its members.
-   */
-  isFoundSettled?: boolean;
 }
 
 type Whole = { readonly record: KnownRecord };
@@ -29,8 +24,4 @@ export function noteRecorded({ record }: Whole, certainty: 'yes' | 'maybe'): voi
 export function noteLastSeen({ record }: Whole, { lastSeen }: Marked, isReverted: boolean): void {
   record.lastSeen = lastSeen;
   record.wasReverted ||= isReverted;
-}
-
-export function noteSettled({ record }: Whole, isSettled: boolean): void {
-  record.isFoundSettled = isSettled;
 }

@@ -2,7 +2,13 @@
  * The three state machines of a cluster rollout: its lifecycle, its direction and its preflight.
  * invariants.ts says which combinations are possible. Pure.
  */
-import type { ClusterOrder, Decision, RolloutOutcome, RolloutWaiting } from '../../messages.ts';
+import type {
+  ClusterOrder,
+  Passing,
+  Reasoned,
+  RolloutOutcome,
+  RolloutWaiting,
+} from '../../messages.ts';
 
 /** The reason for a wait, without its time. */
 export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
@@ -32,14 +38,16 @@ interface Closing {
   readonly wereFound: boolean;
 }
 
+export type RequestedRollback = Reasoned & Passing;
+
 /** A cancelled rollback returns to `forward`. */
 export type Direction =
   | { readonly is: 'forward' }
   /** Single members roll back, and `decision` is the latest request for one. */
-  | { readonly is: 'member-back'; readonly decision: Decision }
-  /** All members roll back once they are found. `pauses` is the pause count at the request. */
-  | { readonly is: 'back-once-found'; readonly decision: Decision; readonly pauses: number }
-  | { readonly is: 'all-back'; readonly decision: Decision };
+  | { readonly is: 'member-back'; readonly decision: RequestedRollback }
+  /** All members roll back once they are found. */
+  | { readonly is: 'back-once-found'; readonly decision: RequestedRollback }
+  | { readonly is: 'all-back'; readonly decision: RequestedRollback };
 
 /** The checks of all pending members, before one of them begins. */
 export type Preflight =
@@ -110,7 +118,7 @@ export function becomeEnded({ stages }: Whole, outcome: RolloutOutcome): void {
 }
 
 /** The latest request for a rollback, of one member or of all. */
-export function rollbackOf({ stages: { direction } }: Whole): Decision | null {
+export function rollbackOf({ stages: { direction } }: Whole): RequestedRollback | null {
   return direction.is === 'forward' ? null : direction.decision;
 }
 
@@ -118,14 +126,14 @@ export function rollsBackAll({ stages: { direction } }: Whole): boolean {
   return direction.is === 'all-back' || direction.is === 'back-once-found';
 }
 
-export function turnAllBack(state: Whole, decision: Decision, pauses: number): void {
+export function turnAllBack(state: Whole, decision: RequestedRollback): void {
   state.stages.direction = areFound(state)
     ? { is: 'all-back', decision }
-    : { is: 'back-once-found', decision, pauses };
+    : { is: 'back-once-found', decision };
 }
 
 /** Before the members are found, only the member itself keeps the decision. */
-export function turnMemberBack(state: Whole, decision: Decision): void {
+export function turnMemberBack(state: Whole, decision: RequestedRollback): void {
   if (areFound(state))
     state.stages.direction = { is: rollsBackAll(state) ? 'all-back' : 'member-back', decision };
 }

@@ -5,6 +5,8 @@ export class Waves {
   /** The number of waves that may begin, and of those whose beginning is in the audit log. */
   approved: number;
   announced = 0;
+  /** By the number of a wave, who has approved it. */
+  approvers: Readonly<Record<string, string>> = {};
   /** The furthest wave that the status has shown; null before the first decision. */
   reached: number | null = null;
   /** The wave whose need of an approval was notified last. The first needs none. */
@@ -23,7 +25,8 @@ export class Waves {
 
 type Whole = { readonly waves: Waves };
 
-export function approveWaves({ waves }: Whole, count: number): void {
+export function approveWaves({ waves }: Whole, count: number, by: Waves['approvers'] = {}): void {
+  waves.approvers = { ...by, ...waves.approvers };
   waves.approved = Math.max(waves.approved, count);
 }
 

@@ -1,14 +1,15 @@
 /** What operators, the rollout or the migration itself have decided, until it is carried out. */
 import type { ProofName } from '../../../activities/messages/migration.ts';
+import type { Decision } from '../../../core/decisions/decision.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
-import type { Decision } from '../../messages.ts';
+import type { Reasoned } from '../../messages.ts';
 
-export interface Requested extends Decision {
+export interface Requested extends Reasoned {
   /** It is an order of the rollout, which stores it. */
   readonly isOrdered?: true;
 }
 
-export interface Acceptance extends Decision {
+export interface Acceptance extends Reasoned {
   readonly loss: Loss;
 }
 
@@ -26,11 +27,11 @@ export class Decided {
   expired: string | null = null;
   rollback: Requested | null = null;
   /** The cancel of a rollback. */
-  forward: Decision | null = null;
+  forward: Reasoned | null = null;
   /** The loss that an operator has accepted, until the machine has recorded it. */
   acceptance: Acceptance | null = null;
   complete: Requested | null = null;
-  abandon: Decision | null = null;
+  abandon: Decision<'abandoned'> | null = null;
   /** The workflow was cancelled after the cutover. */
   cancelled = false;
 }

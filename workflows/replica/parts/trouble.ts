@@ -3,7 +3,7 @@ import type { Loss } from '../../../core/migration/losses.ts';
 import type { Phase } from '../../../core/phases.ts';
 import type { Restart } from '../../../schemas/checkpoint/kept-run.ts';
 import type { Waiting } from '../../../schemas/http/migration.ts';
-import type { Decision } from '../../messages.ts';
+import type { Reasoned } from '../../messages.ts';
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code' | 'instead'>;
 
@@ -23,7 +23,7 @@ export class Trouble {
   /** The phase whose failure an operator has resumed, until its step has answered. */
   resumedIn: Phase | null = null;
   /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
-  suspended?: { readonly rollback: Decision; readonly problem: Problem } | undefined;
+  suspended?: { readonly rollback: Reasoned; readonly problem: Problem } | undefined;
   /** The number of consecutive unsuccessful steps, by outcome. */
   readonly repeated = { held: 0, copied: 0, mirrored: 0 };
 }

@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { lossNames } from '../../../../core/migration/losses.ts';
 import { journalMarkSchema, rosterSchema } from '../../../../schemas/checkpoint/checkpoint.ts';
 import { failureSchema, phaseNameSchema } from '../../../../schemas/checkpoint/kept-run.ts';
+import { holdSchema } from '../../../../schemas/decision.ts';
 import { migrationInputSchema } from '../../../../schemas/migration.ts';
-import { holdSchema } from '../../../../schemas/situation.ts';
 import type { EarlierRun } from '../earlier-run.ts';
 import { argumentOf, pendingSchema, termFields } from './received-requests.ts';
 

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 
+import { clusterWorkflowId } from '../../../../core/ids.ts';
 import { isMovedAlready } from '../../../../core/migration/already-migrated.ts';
 import type { ClusterCheckpoint } from '../../../../schemas/checkpoint/checkpoint.ts';
 import {
@@ -20,7 +21,6 @@ import {
   earlierFields,
   fromState,
   receivedRequests,
-  unhandledHolds,
   type Received,
 } from './received-requests.ts';
 import { earlierCluster, type EarlierCluster } from './rollout-argument.ts';
@@ -62,11 +62,11 @@ export function clusterCheckpoint(run: EarlierRun): ClusterCheckpoint {
     deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
     bytesPerSecond: input?.policy.replica.bytesPerSecond ?? null,
     ...collectedTerms(run, earlier),
-    holds: standingHolds(run, earlier),
+    decisions: standingHolds(run, earlier, clusterWorkflowId(cluster)),
     failed: failedMembers(run, earlier, resumedAt),
     ...(reason !== null && { preflight: { reason, remedy } }),
     ...(heldLeader !== undefined && { heldLeader }),
-    inbox: [...unstored(run, requests), ...unhandledHolds(run)],
+    inbox: unstored(run, requests),
   };
 }
 
@@ -80,7 +80,6 @@ const undecided = {
   isAmended: false,
   isThrottledAlone: false,
   isMoving: true,
-  hasAbandon: false,
   needsSlot: false,
   isUnfollowed: false,
 } satisfies Partial<ClusterCheckpoint>;

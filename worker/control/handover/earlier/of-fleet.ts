@@ -53,13 +53,12 @@ export function fleetCheckpoint(run: EarlierRun): FleetCheckpoint {
     kind: 'fleet',
     start: { fleet, rolloutId, snapshot, policy, requestedBy, dueMs, searchAttributes },
     ...collectedTerms(run, earlier),
-    holds: standingHolds(run, earlier),
+    decisions: standingHolds(run, earlier, fleetWorkflowId(fleet)),
     failed: failedClusters(run, earlier, resumedAt),
     approvedWaves: approvedWaves(run, earlier),
     inbox: [
       ...unstored(run, requests),
       ...namelessHolds(run, earlier, resumedAt),
-      ...unhandledHolds(run),
     ],
   };
 }
@@ -68,7 +67,6 @@ export function fleetCheckpoint(run: EarlierRun): FleetCheckpoint {
 const undecided = {
   bytesPerSecond: null,
   isLimitRemoved: false,
-  rollback: null,
   skipped: [],
   begunWaves: 0,
   rollingBack: [],

@@ -7,7 +7,6 @@ import { z } from 'zod';
 
 import { errorRegistry } from '../../../../core/error-registry.ts';
 import { isErrorCode } from '../../../../core/errors.ts';
-import { clusterWorkflowId } from '../../../../core/ids.ts';
 import { consequencesOf } from '../../../../core/migration/failure-consequences.ts';
 import { isPhase, type Phase } from '../../../../core/phases.ts';
 import {
@@ -28,12 +27,12 @@ import {
   type Message,
 } from '../earlier-run.ts';
 import { earlierMigration, viewSchema, type EarlierMigration } from './migration-argument.ts';
+import { holdsOfMigration } from './migration-holds.ts';
 import {
   collectedTerms,
   earlierFields,
   fromState,
   receivedRequests,
-  unhandledHolds,
   type Received,
 } from './received-requests.ts';
 
@@ -99,41 +98,29 @@ export function migrationCheckpoint(run: EarlierRun): MigrationCheckpoint {
     rescue: { isDefault: earlier.rescues === true, isRescued: false },
     lastSeen: lastSeen ?? earlier.lastSeen ?? null,
     progress: { ...(failure && { failure }), ...(soak && { soak }) },
-    inbox: [...pending.map((one) => ({ kind: 'logged' as const, ...one })), ...unhandledHolds(run)],
+    decisions: holdsOfMigration(run, earlier, requests),
+    inbox: pending.map((one) => ({ kind: 'logged' as const, ...one })),
   };
 }
 
-/** The pauses, resumes and throttles that the machine may lack. */
+/** The throttles that the machine may lack, and the wait after a cancellation. */
 function unsentControls(
   run: EarlierRun,
-  { paused, holds = [], heldBy, bytesPerSecond, cancelled, input }: EarlierMigration,
+  { bytesPerSecond, cancelled, input }: EarlierMigration,
   requests: readonly Received[],
 ): Request[] {
   const sentAt = lastAt(messagesOf(run, 'call', 'setControl').filter(hasSucceeded));
-  const isResumed = requests.some(({ name }) => name === 'resume');
-  const pauses = holds.length > 0 ? holds : [heldBy ?? {}];
   const isThrottled =
     bytesPerSecond !== undefined && bytesPerSecond !== input.policy.bytesPerSecond;
-  const rollout = clusterWorkflowId(input.replica.cluster);
   // A migration that was cancelled after its cutover waits for an operator.
   const isCancelled =
     (cancelled === true && requests.length === 0) ||
     (lastAt(messagesOf(run, 'signal', 'cancel')) > lastAt(requests) && lastPhase(run) === 'soak');
   const cancel = fromState(run, 'pause', { by: 'cancel', reason: 'the workflow was cancelled' });
-  return [
-    ...((paused ?? heldBy) ? pauses.map((hold) => fromState(run, 'pause', hold)) : []),
-    ...(isThrottled ? [fromState(run, 'throttle', { bytesPerSecond })] : []),
-    ...requests,
-  ]
-    .filter(({ name }) => ['pause', 'resume', 'throttle'].includes(name))
-    .filter(
-      ({ name, at, given }) => at >= sentAt || (name === 'pause' && 'kind' in given && !isResumed),
-    )
+  return [...(isThrottled ? [fromState(run, 'throttle', { bytesPerSecond })] : []), ...requests]
+    .filter(({ name, at }) => name === 'throttle' && at >= sentAt)
     .concat(isCancelled ? cancel : [])
-    .map(({ kind, name, given, atMs }) => ({
-      name,
-      given: { atMs, ...given, ...(kind === 'signal' && name === 'pause' && { by: rollout }) },
-    }));
+    .map(({ name, given, atMs }) => ({ name, given: { atMs, ...given } }));
 }
 
 /** A rollout repeats its own permissions and rollbacks, after a new check of the group. */

@@ -1,6 +1,7 @@
 /** What operators and parents have sent to an earlier run, the same for each kind of run. Pure. */
 import { z } from 'zod';
 
+import { holdOf, type Hold } from '../../../../core/decisions/decision.ts';
 import {
   addOverrides,
   overrideNames,
@@ -8,8 +9,8 @@ import {
   type WithSiteTerms,
 } from '../../../../core/migration/overrides.ts';
 import type { Signed } from '../../../../core/signed-orders.ts';
-import type { InboxMessage } from '../../../../schemas/checkpoint/checkpoint.ts';
 import type { KeptRun } from '../../../../schemas/checkpoint/kept-run.ts';
+import { holdSchema } from '../../../../schemas/decision.ts';
 import { sha256Text } from '../../../../workflows/shared/sha256-text.ts';
 import { messagesOf, parsed, type EarlierRun, type Message } from '../earlier-run.ts';
 import { unhandledSignals } from '../read-checkpoint.ts';
@@ -60,9 +61,13 @@ export function fromState(run: EarlierRun, name: string, given: object): Receive
   return { kind: 'update', name, given: all, at: 0, atMs: run.startedMs };
 }
 
+const sentHold = z.object({ hold: holdSchema });
+
 /** The holds that a client has signalled, and that the run's code has not seen. */
-export function unhandledHolds(run: EarlierRun): InboxMessage[] {
-  return unhandledSignals(run).filter(({ name }) => name === 'keptHold');
+export function unhandledHolds(run: EarlierRun, subject: string): Hold[] {
+  return unhandledSignals(run)
+    .filter(({ name }) => name === 'keptHold')
+    .map(({ given }) => holdOf(sentHold.parse(given).hold, subject));
 }
 
 const carrying = z.object({ ...termFields, allow: z.array(z.enum(overrideNames)).default([]) });

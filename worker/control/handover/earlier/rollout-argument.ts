@@ -2,8 +2,8 @@
 import { z } from 'zod';
 
 import { clusterRolloutSchema } from '../../../../schemas/cluster-rollout.ts';
+import { authoredSchema, holdSchema } from '../../../../schemas/decision.ts';
 import { rolloutPolicySchema } from '../../../../schemas/rollout-policy.ts';
-import { authoredSchema, holdSchema } from '../../../../schemas/situation.ts';
 import type { EarlierRun } from '../earlier-run.ts';
 import { argumentOf, decisionSchema, pendingSchema, termFields } from './received-requests.ts';
 

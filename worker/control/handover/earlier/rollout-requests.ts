@@ -1,7 +1,14 @@
 /** The requests to a rollout from before 0.17.0 that the control store may lack. Pure. */
 import { z } from 'zod';
 
-import { authored, isInherited, withHold, type Hold } from '../../../../core/migration/holds.ts';
+import { holdTimeOf } from '../../../../control/runs/earlier-decisions.ts';
+import {
+  authored,
+  holdOf,
+  isByPerson,
+  type Hold,
+  type PlainHold,
+} from '../../../../core/decisions/decision.ts';
 import type { InboxMessage } from '../../../../schemas/checkpoint/checkpoint.ts';
 import {
   hasSucceeded,
@@ -11,7 +18,7 @@ import {
   type EarlierRun,
   type Message,
 } from '../earlier-run.ts';
-import { fromState, receivedRequests, type Received } from './received-requests.ts';
+import { fromState, receivedRequests, unhandledHolds, type Received } from './received-requests.ts';
 import { lineSchema, type EarlierCluster, type EarlierFleet } from './rollout-argument.ts';
 
 type Earlier = EarlierCluster | EarlierFleet;
@@ -48,16 +55,19 @@ export function lastResumeAt(run: EarlierRun, earlier: Earlier): number {
 }
 
 /** The operators' holds that no resume has followed. The store may have older ones too. */
-export function standingHolds(run: EarlierRun, earlier: Earlier): Hold[] {
+export function standingHolds(run: EarlierRun, earlier: Earlier, subject: string): Hold[] {
   const resumedAt = lastResumeAt(run, earlier);
-  const received = receivedRequests(run).flatMap(({ kind, name, given, at, atMs }): Hold[] => {
+  const lines = auditCalls(run).map(({ given: { id = '' } }) => ({ id }));
+  const received = receivedRequests(run).flatMap(({ kind, name, given, at, atMs }): PlainHold[] => {
     if (kind !== 'update' || at < resumedAt || (name !== 'pause' && name !== 'stop')) return [];
-    return [
-      { kind: name === 'stop' ? 'stopped' : 'paused', ...authored(given, given.atMs ?? atMs) },
-    ];
+    const line = lines.find(({ id }) => id.endsWith(`/${given.operationId}`));
+    const time = (line && holdTimeOf(line)) ?? given.atMs ?? atMs;
+    return [{ kind: name === 'stop' ? 'stopped' : 'paused', ...authored(given, time) }];
   });
-  const kept = resumedAt === 0 ? (earlier.holds ?? []).filter((hold) => !isInherited(hold)) : [];
-  return received.reduce(withHold, kept);
+  const kept = resumedAt === 0 ? (earlier.holds ?? []).filter(isByPerson) : [];
+  return [...kept, ...received]
+    .map((hold) => holdOf(hold, subject))
+    .concat(unhandledHolds(run, subject));
 }
 
 /** The audit log has the holds, and the stored run has the other decisions since 0.12.0. */
@@ -103,7 +113,7 @@ export function unstored(run: EarlierRun, requests: readonly Received[]): InboxM
       ? {
           kind: isLogged ? 'logged' : 'update',
           name,
-          given: { atMs, ...(name === 'rollback' && { requestedMs: atMs }), ...plain },
+          given: { atMs, ...plain },
         }
       : [];
   });

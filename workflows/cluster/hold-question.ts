@@ -6,12 +6,11 @@
 import type { HeldAction } from '../../core/migration/hold-table.ts';
 import { standingFreezes, type HoldQuestion } from '../shared/hold-check.ts';
 import type { ClusterAction } from './action.ts';
+import { takeDecisions } from './decisions.ts';
 import { finalizeOf } from './held.ts';
-import type { ClusterLog } from './requests.ts';
-import { isResumePending, takeKeptHold } from './serving.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
 
-export function holdQuestion(state: ClusterState, log: ClusterLog): HoldQuestion {
+export function holdQuestion(state: ClusterState): HoldQuestion {
   return {
     request: () => {
       const { cluster, rolloutId: id } = rolloutOf(state);
@@ -20,8 +19,7 @@ export function holdQuestion(state: ClusterState, log: ClusterLog): HoldQuestion
     },
     isFrozen: () =>
       state.waiting?.kind === 'frozen' && standingFreezes(state, Date.now()).length > 0,
-    take: (hold) => takeKeptHold(state, log, hold),
-    resumes: () => (isResumePending(state) ? null : state.controls.resumes),
+    take: (decisions) => takeDecisions(state, decisions),
   };
 }
 

@@ -1,0 +1,86 @@
+/**
+ * Reads and writes the store's copy of a run's decisions (OPS-16, OPS-20). The decisions of
+ * earlier releases move into their table with the first write for their fleet or cluster. Until
+ * then they are read where they are, because a command that only reads converts nothing (OPS-23).
+ */
+import type { Decision, Hold } from '../../core/decisions/decision.ts';
+import { holdsOf, isAbove, merged, standingFor } from '../../core/decisions/ledger.ts';
+import { clusterWorkflowId, runIdOf } from '../../core/ids.ts';
+import type { ControlStore } from '../store/control-store.ts';
+import { earlierDecisions } from './earlier-decisions.ts';
+import type { RunName } from './kept-run-table.ts';
+
+export interface KeepRequest extends RunName {
+  readonly hold: Hold;
+}
+
+export interface KeepAnswer {
+  /** Null if the hold has been lifted already. */
+  readonly hold: Hold | null;
+}
+
+/** The fleet or cluster together with which a run's earlier decisions are converted. */
+function unitOf(subject: string): string {
+  return subject.startsWith('replica/') ? clusterWorkflowId(subject.split('/')[1] ?? '') : subject;
+}
+
+/** The decisions about these runs, and about the members of those that are clusters. */
+export async function readDecisions(
+  store: ControlStore,
+  runId: string,
+  subjects: readonly string[],
+): Promise<Decision[]> {
+  const units = [...new Set(subjects.map(unitOf))];
+  const copies = [];
+  // The table is read last, so that a conversion in between hides nothing.
+  for (const unit of await store.decisions.unconverted(units)) {
+    const earlier = await earlierDecisions(store, unit);
+    copies.push(earlier.flatMap((one) => (one.runId === runId ? one.decision : [])));
+  }
+  const wanted = new Set(subjects);
+  const all = [...copies.flat(), ...(await store.decisions.withId(runId))];
+  return merged(all.filter(({ subject }) => wanted.has(subject) || wanted.has(unitOf(subject))));
+}
+
+/** The clusters that a person has skipped in a fleet's rollout with this id. */
+export async function readSkips(store: ControlStore, runId: string): Promise<Decision[]> {
+  const all = await store.decisions.withId(runId);
+  return all.filter(({ kind, subject }) => kind === 'skipped' && subject.startsWith('cluster/'));
+}
+
+/** Call this before anything of the run is written that an earlier release would have read. */
+export async function convertDecisions(store: ControlStore, subject: string): Promise<void> {
+  for (const converts of await store.decisions.unconverted([unitOf(subject)]))
+    await store.decisions.add(await earlierDecisions(store, converts), { converts });
+}
+
+export async function storeDecisions(
+  store: ControlStore,
+  run: RunName,
+  decisions: readonly Decision[],
+): Promise<void> {
+  await convertDecisions(store, run.subject);
+  const runId = runIdOf(run);
+  if (decisions.length > 0)
+    await store.decisions.add(decisions.map((decision) => ({ runId, decision })));
+}
+
+/** Durably queues a hold that no workflow has taken, once for each request. */
+export async function keepHold(store: ControlStore, request: KeepRequest): Promise<KeepAnswer> {
+  const { subject, hold } = request;
+  const { kind, by, reason } = hold;
+  const runId = runIdOf(request);
+  await convertDecisions(store, subject);
+  await store.decisions.add([{ runId, decision: hold }], { isQueued: true });
+  const action = kind === 'stopped' ? 'keep-stop' : 'keep-pause';
+  const id = `${subject}/${runId}/kept/${hold.id}`;
+  await store.audit.append({ id, by, action, subject, reason, digests: [] });
+  const ledger = await readDecisions(store, runId, [subject]);
+  return { hold: holdsOf(ledger, subject).find((one) => one.id === hold.id) ?? null };
+}
+
+/** The first pause or stop of the run or of one of its parts. */
+export function firstHold(ledger: readonly Decision[], run: string): Hold | undefined {
+  const parts = standingFor(ledger, run).filter(({ subject }) => isAbove(run, subject));
+  return [run, ...parts.map(({ subject }) => subject)].flatMap((one) => holdsOf(ledger, one))[0];
+}

@@ -1,0 +1,164 @@
+/**
+ * The one record of what a person has decided about a run (OPS-16). A record never changes. A
+ * request that ends a decision adds a record that names it, and ledger.ts says which ones stand.
+ * Pure.
+ */
+
+export const holdKinds = ['paused', 'stopped'] as const;
+
+/** The kinds that stand until another record ends them. */
+export const standingKinds = [...holdKinds, 'abandoned', 'rolled-back', 'skipped'] as const;
+
+export type StandingKind = (typeof standingKinds)[number];
+
+/** A `lifted` record only ends others, and the pass of a gate lasts as long as its run. */
+export const decisionKinds = [...standingKinds, 'lifted', 'passed'] as const;
+
+export type DecisionKind = (typeof decisionKinds)[number];
+
+export interface Authored {
+  readonly by: string;
+  /** Empty if none was given. */
+  readonly reason: string;
+  /** Only for display, because clocks differ. Absent if a release before 0.13.0 has stored it. */
+  readonly atMs?: number;
+}
+
+export interface Decision<Kind extends DecisionKind = DecisionKind> extends Authored {
+  /** The name by which a request ends the decision. It is no secret. */
+  readonly id: string;
+  readonly kind: Kind;
+  /** The workflow id of the run that the decision is about. */
+  readonly subject: string;
+  /** The ids of the decisions that this one ends, for its subject and the parts of that. */
+  readonly ends?: readonly string[];
+  /** The gate that it passes (ROLL-10). */
+  readonly gate?: string;
+  /** It was read from a copy without ids, so the original replaces it. */
+  readonly isProvisional?: true;
+}
+
+/** A pause or an emergency stop. */
+export type Hold = Decision<(typeof holdKinds)[number]>;
+
+/** A hold on a machine or in an earlier release's data, which may lack its id and its subject. */
+export type PlainHold = Authored & Pick<Hold, 'kind'> & Partial<Pick<Hold, 'id' | 'subject'>>;
+
+export interface DecisionRequest {
+  readonly operationId: string;
+  readonly by: string;
+  readonly reason?: string | undefined;
+  readonly atMs?: number;
+}
+
+export const unknownAuthor: Authored = { by: 'an operator', reason: '' };
+
+/** Bounds what runs send each other. The audit log has every request in full. */
+const mostLetters = 500;
+
+export function authored(given: Pick<DecisionRequest, 'by' | 'reason'>, atMs: number): Authored {
+  const cut = (text: string): string => Array.from(text).slice(0, mostLetters).join('');
+  return { by: cut(given.by), reason: cut(given.reason ?? ''), atMs };
+}
+
+/** The id derives from the request, so every route and every retry of it yields one decision. */
+export function decisionOf<Kind extends DecisionKind>(
+  kind: Kind,
+  subject: string,
+  given: DecisionRequest,
+): Decision<Kind> {
+  const id = shortHash([kind, subject, given.operationId]);
+  return { id, kind, subject, ...authored(given, given.atMs ?? Date.now()) };
+}
+
+/** The record that ends these decisions. Empty if there are none. */
+export function liftOf(
+  subject: string,
+  ends: readonly string[],
+  { by, atMs = Date.now() }: Pick<Authored, 'by' | 'atMs'>,
+): Decision[] {
+  const lift = decisionOf('lifted', subject, { operationId: ends.toSorted().join(), by, atMs });
+  return ends.length === 0 ? [] : [{ ...lift, ends }];
+}
+
+/** The record of a decision that has no request id. Its id is the one that 0.16.0 has printed. */
+export function earlierDecision<Kind extends DecisionKind>(
+  kind: Kind,
+  subject: string,
+  { by, reason, atMs }: Authored,
+): Decision<Kind> {
+  const id = shortHash([kind, by, reason, atMs]);
+  return { id, kind, subject, by, reason, ...(atMs !== undefined && { atMs }) };
+}
+
+/** The abandon of a run whose workflow has ended so, while no copy says by whom. */
+export function unknownAbandon(subject: string): Decision<'abandoned'> {
+  return earlierDecision('abandoned', subject, unknownAuthor);
+}
+
+/** Completes a hold that an agent or a workflow before 0.17.0 has kept for this run. */
+export function holdOf(hold: PlainHold, run: string): Hold {
+  const { id, subject, kind } = hold;
+  if (id !== undefined && subject !== undefined) return { ...hold, id, subject };
+  return {
+    ...earlierDecision(kind, isRollout(hold.by) ? hold.by : run, hold),
+    isProvisional: true,
+  };
+}
+
+/**
+ * Whether the record only says that its rollout is held. Before 0.17.0, a rollout passed its pause
+ * on under its own name. That rollout ends such a record when it sends the originals.
+ */
+export function isPlaceholder({ by, subject }: Decision): boolean {
+  return by === subject;
+}
+
+function isRollout(by: string): boolean {
+  return by.startsWith('fleet/') || by.startsWith('cluster/');
+}
+
+/** Whether neither a policy nor a rollout has made the request. */
+export function isByPerson({ by }: Pick<Authored, 'by'>): boolean {
+  return by !== 'quorumshift' && !isRollout(by);
+}
+
+export function isHold<One extends { readonly kind: string }>(
+  one: One,
+): one is One & Pick<Hold, 'kind'> {
+  return one.kind === 'paused' || one.kind === 'stopped';
+}
+
+export function idsOf(decisions: readonly Pick<Decision, 'id'>[]): string[] {
+  return decisions.map(({ id }) => id);
+}
+
+/** The 32-bit FNV-1a. */
+function shortHash(content: readonly unknown[]): string {
+  let hash = 0x81_1c_9d_c5;
+  for (const letter of JSON.stringify(content))
+    hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 0x01_00_01_93);
+  return (hash >>> 0).toString(16).padStart(8, '0');
+}
+
+/** Whether an answer with this error code means that the store keeps the hold. */
+export function isKeptCode(code: string | undefined): boolean {
+  return code === 'hold.kept' || code === 'hold.not-on-machine';
+}
+
+/** Such as `ann stopped it: error rate is up`. */
+export function decisionText(
+  { kind, ...author }: Authored & Pick<Decision, 'kind'>,
+  what = 'it',
+): string {
+  return authoredText(author, kind === 'rolled-back' ? `rolled ${what} back` : `${kind} ${what}`);
+}
+
+export function authoredText({ by, reason }: Authored, did: string): string {
+  return `${personOf(by)} ${did}${reason === '' ? '' : `: ${reason}`}`;
+}
+
+/** The name without how the API has authenticated it, which JSON and the audit log keep. */
+export function personOf(by: string): string {
+  return by.replace(/ \((?:token [\w-]+|signed in by the proxy)\)$/, '');
+}

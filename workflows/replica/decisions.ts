@@ -1,0 +1,87 @@
+/**
+ * What the decisions in its ledger mean for a migration (OPS-16). Its own pause delays everything.
+ * A rollout's hold keeps a stopped node down too, but the migration passes one that finds it in its
+ * soak, and one under which a person requests its rollback. Pure.
+ */
+import type { RequestedControl } from '../../activities/messages/migration.ts';
+import {
+  decisionOf,
+  holdOf,
+  idsOf,
+  liftOf,
+  unknownAuthor,
+  type DecisionRequest,
+  type Hold,
+} from '../../core/decisions/decision.ts';
+import { concerning, standingOf, type Ledger } from '../../core/decisions/ledger.ts';
+import { learn, runHolds } from '../shared/decisions.ts';
+import { passHolds, restoreLimit, sendControlAgain } from './parts/controls.ts';
+import { decideFirst } from './parts/decided.ts';
+import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
+
+/** The holds that delay the migration. */
+export function bindingHolds(state: ReplicaState): Hold[] {
+  return runHolds(state).filter(({ id }) => !state.controls.passed.includes(id));
+}
+
+export function isPaused(state: ReplicaState): boolean {
+  return bindingHolds(state).length > 0;
+}
+
+/** @param ids by default, those of all holds that stand. No pause of the migration is passed */
+export function passRolloutHolds(state: ReplicaState, ids?: readonly string[]): void {
+  const ofRollout = runHolds(state).filter(({ subject }) => subject !== state.subject);
+  passHolds(
+    state,
+    idsOf(ofRollout).filter((id) => ids?.includes(id) ?? true),
+  );
+  endPausedWait(state);
+}
+
+/** Call this after each change of the ledger or of the phase. */
+export function passIfServing(state: ReplicaState): void {
+  if (isSoaking(state) || phaseOf(state) === 'finalize') passRolloutHolds(state);
+}
+
+export function takeDecisions(state: ReplicaState, copy: Ledger = []): void {
+  const before = idsOf(bindingHolds(state)).join();
+  if (learn(state, concerning(copy, state.subject)).length === 0) return;
+  passIfServing(state);
+  if (idsOf(bindingHolds(state)).join() !== before) sendControlAgain(state);
+  endPausedWait(state);
+  const abandon = standingOf(state.decisions, 'abandoned', state.subject);
+  if (abandon !== undefined) decideFirst(state, 'abandon', abandon);
+}
+
+/** A report that is sent before the loop continues must not name the wait. */
+function endPausedWait(state: ReplicaState): void {
+  const { kind, code } = state.waiting ?? {};
+  if (kind === 'paused' && code === undefined && !isPaused(state)) state.waiting = null;
+}
+
+/** Takes the holds and the throttle that an earlier workflow has left on the machine. */
+export function restoreControl(state: ReplicaState, control: RequestedControl): void {
+  const { paused, holds, bytesPerSecond } = control;
+  // An agent before 0.13.0 has kept no author.
+  const by = state.rollout.coordinator ?? unknownAuthor.by;
+  const nameless = paused && !isPaused(state) ? [{ kind: 'paused', by, reason: '' } as const] : [];
+  takeDecisions(
+    state,
+    (holds ?? nameless).map((hold) => holdOf(hold, state.subject)),
+  );
+  restoreLimit(state, bytesPerSecond);
+}
+
+/** Notes a rollback that a person has requested of the migration itself. */
+export function noteRollback(state: ReplicaState, given: DecisionRequest): void {
+  if (standingOf(state.decisions, 'rolled-back', state.subject) === undefined)
+    takeDecisions(state, [decisionOf('rolled-back', state.subject, given)]);
+}
+
+/** Ends that rollback, for a request that cancels or replaces it. */
+export function endRollback(state: ReplicaState, given: DecisionRequest): void {
+  const back = state.decisions.filter(
+    ({ kind, subject }) => kind === 'rolled-back' && subject === state.subject,
+  );
+  takeDecisions(state, liftOf(state.subject, idsOf(back), given));
+}
