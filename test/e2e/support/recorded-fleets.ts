@@ -8,6 +8,7 @@ import { MachineClient } from '../../../client/temporal/machine-client.ts';
 import { requirePinned } from '../../../client/temporal/require-pinned.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { TemporalSources } from '../../../client/temporal/temporal-sources.ts';
+import { decisionOf } from '../../../core/decisions/decision.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
@@ -300,7 +301,8 @@ export async function recordQuestions(environment: FleetEnvironment): Promise<vo
   const sources = new TemporalSources({ client: environment.temporal });
   expect(await sources.recall({ subject: 'cluster/none' })).toMatchObject({ past: null });
   expect(await sources.records([{ replica, host }])).toHaveLength(1);
-  const hold = { kind: 'paused', by: 'test', reason: 'recorded', operationId: 'held' } as const;
+  const request = { by: 'test', reason: 'recorded', operationId: 'held' };
+  const hold = decisionOf('paused', 'cluster/none', request);
   expect(await sources.keep({ subject: 'cluster/none', id: 'r', hold })).toMatchObject({ hold });
   const pause = {
     replica: { cluster: 'none', member: 'n1' },
