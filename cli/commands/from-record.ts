@@ -4,15 +4,17 @@
  * can read the record.
  */
 import type { StartedMigration } from '../../client/migrations.ts';
+import { namingCommand } from '../../client/resume/abandoned-run.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';
 import { fail } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
 import { rollbackStart } from '../../core/phases.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
 import { readControl } from '../../storage/binding/record/control-file.ts';
 import { localRecord, storeOf } from '../connection/machine-record.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
-import { print, type OutputFormat } from '../text/output.ts';
+import { defaultStateDir, print, type OutputFormat } from '../text/output.ts';
 import { pausedText } from '../text/request-text.ts';
 
 interface FromRecordOptions extends TemporalOptions {
@@ -29,7 +31,7 @@ export async function resumeFromRecord(
   const migration = await ownerOf(text, { action: 'resume', stateDir: options.stateDir });
   const started = await withTemporal(options, (given) =>
     new MigrationClient(given).start(migration.input, { isFromRecord: true, lift: options.lift }),
-  );
+  ).catch(refusing(`resume ${text}`, options));
   const paused = await isPaused(text, options.stateDir);
   print(options.output, { t: 'adopted', ...started, paused }, () =>
     [adoptedText(migration, started), ...(paused ? [pausedText(text)] : [])].join('\n'),
@@ -47,13 +49,17 @@ export async function rollbackFromRecord(
 ): Promise<StartedMigration> {
   const migration = await ownerOf(text, { action: 'roll back', stateDir: options.stateDir });
   requireWayBack(text, migration);
-  const { reason = 'operator' } = options;
+  const { reason = 'operator', lift } = options;
   const started = await withTemporal(options, async (given) => {
     const client = new MigrationClient(given);
-    const found = await client.start(migration.input, { rollback: reason, isFromRecord: true });
+    const found = await client.start(migration.input, {
+      rollback: reason,
+      isFromRecord: true,
+      lift,
+    });
     if (!found.fresh && migration.rollback === null) await client.rollback(found, reason);
     return found;
-  });
+  }).catch(refusing(`rollback ${text}`, options));
   const paused = await isPaused(text, options.stateDir);
   const says = migration.rollback === null ? 'it is rolling back' : 'it was already rolling back';
   print(options.output, { t: 'adopted', ...started, paused }, () =>
@@ -62,6 +68,14 @@ export async function rollbackFromRecord(
     ),
   );
   return started;
+}
+
+/** The refusal of an abandoned migration prints this same command with `--lift`. */
+function refusing(request: string, { stateDir }: FromRecordOptions): (error: unknown) => never {
+  const where = stateDir === defaultStateDir() ? '' : ` --state-dir ${printedWord(stateDir)}`;
+  return (error) => {
+    throw namingCommand(error, `quorumshift ${request} --from-record${where}`);
+  };
 }
 
 function adoptedText({ id, phase }: MigrationState, { fresh }: StartedMigration): string {

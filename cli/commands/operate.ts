@@ -2,6 +2,7 @@
 import type { Migrations } from '../../client/migrations.ts';
 import { idIn, migrationSubject } from '../../client/run-names.ts';
 import { exitCodes } from '../../core/error-codes/definition.ts';
+import { fail } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Override } from '../../core/migration/overrides.ts';
@@ -140,6 +141,8 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
     const { rollbackFromRecord } = await import('./from-record.ts');
     return follow(text, await rollbackFromRecord(text, options), { ...goals.rollback, ...options });
   }
+  if (options.lift !== undefined)
+    throw fail('usage.invalid', { reason: 'a rollback takes --lift only with --from-record' });
   const { reason = 'operator' } = options;
   const replica = parseReplica(text);
   const cancel = options.cancel === true;

@@ -2,6 +2,7 @@
 import pLimit from 'p-limit';
 
 import type { ControlPlane } from '../../client/control-plane.ts';
+import { namingCommand } from '../../client/resume/abandoned-run.ts';
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';
@@ -26,6 +27,7 @@ interface OrphansOptions extends ConnectionOptions {
   readonly inventory?: string;
   readonly host?: string;
   readonly resume?: boolean;
+  readonly lift?: readonly string[];
   readonly output: OutputFormat;
 }
 
@@ -53,16 +55,21 @@ const form: ResumeForm = { ifInterrupted: true };
 
 export async function orphans(replicas: readonly string[], options: OrphansOptions): Promise<void> {
   const named = replicas.map((text) => replicaText(parseReplica(text)));
-  const outcome = await withPlane(options, (plane) =>
-    handle(plane, named, options.resume === true),
-  );
+  if (options.lift !== undefined && (named.length === 0 || options.resume !== true))
+    throw fail('usage.invalid', { reason: '--lift needs a replica and --resume' });
+  const outcome = await withPlane(options, (plane) => handle(plane, named, options));
   print(options.output, { t: 'orphans', ...outcome }, () => outcomeText(outcome));
   const isLeft = [...outcome.rollouts, ...outcome.orphans].some(({ resumed }) => !resumed);
   if (outcome.problems.length > 0 || isLeft) process.exitCode = exitCodes.needsOperator;
 }
 
-async function handle(plane: Plane, named: readonly string[], resumes: boolean): Promise<Outcome> {
+async function handle(
+  plane: Plane,
+  named: readonly string[],
+  options: OrphansOptions,
+): Promise<Outcome> {
   const { found } = plane;
+  const resumes = options.resume === true;
   const attempt = async (resume: () => Promise<unknown>): Promise<string | null> =>
     resumes ? resume().then(() => null, refusalText) : 'resume it with --resume';
   const rollouts = await pLimit(startedAtOnce).map(
@@ -91,10 +98,20 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     const rolloutId = rolloutIdOf(orphan.migrationId);
     // A member that its rollout has given up continues from its record, if it is named.
     const isFromRecord = rolloutId !== null && named.length > 0;
-    if (!isFromRecord && situation?.next && abandonsToUndo(situation).length > 0)
+    const isAbandoned = situation !== undefined && abandonsToUndo(situation).length > 0;
+    if (!isFromRecord && options.lift === undefined && isAbandoned && situation.next)
       return handled(orphan, situation.next.command);
-    if (rolloutId === null || named.length > 0)
-      return handled(orphan, await attempt(() => plane.resumeMigration(orphan)));
+    const command = commandFor(orphan, options);
+    const abandon = situation?.holds.find(
+      ({ kind, subject }) => kind === 'abandoned' && subject === situation.subject,
+    );
+    if (isFromRecord && !resumes && abandon !== undefined)
+      return handled(orphan, `${command} --lift ${abandon.id}`);
+    const resume = (): Promise<unknown> =>
+      plane.resumeMigration(orphan).catch((error: unknown) => {
+        throw namingCommand(error, command);
+      });
+    if (rolloutId === null || named.length > 0) return handled(orphan, await attempt(resume));
     // Only a rollout checks the health of the group before each step of its member.
     const { rollout } = orphan;
     if (rollouts.some(({ workflowId, resumed }) => workflowId === rollout && resumed))
@@ -109,6 +126,12 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     );
   });
   return { rollouts, orphans: migrations, problems: found.problems };
+}
+
+/** This command for one migration. It names the machine if the stored inventory may lack it. */
+function commandFor({ replica, host }: Orphan, options: OrphansOptions): string {
+  const where = (options.host ?? options.inventory) === undefined ? '' : ` --host ${host}`;
+  return `quorumshift orphans ${replicaText(replica)}${where} --resume`;
 }
 
 function handled<Run>(run: Run, remedy: string | null): Handled<Run> {
@@ -158,14 +181,15 @@ async function withPlane<T>(
   work: (plane: Plane) => Promise<T>,
 ): Promise<T> {
   const hosts = await hostsOf(options);
+  const { lift } = options;
   // Only Temporal can ask machines that the stored inventory may lack.
   const api = hosts === undefined ? byApi(options) : null;
   if (api !== null) {
     const { clusters, fleets, migrations } = api;
     const resumeMigration = ({ replica, migrationId, host }: Orphan) =>
       rolloutIdOf(migrationId) === null
-        ? migrations.resume({ replica, migrationId }, form)
-        : migrations.resumeFromRecord(replica, { host });
+        ? migrations.resume({ replica, migrationId }, lift ? { lift } : form)
+        : migrations.resumeFromRecord(replica, { host, ...(lift && { lift }) });
     return work({ clusters, fleets, found: await api.orphans(), resumeMigration });
   }
   return withTemporal(options, async (given) => {
@@ -177,7 +201,7 @@ async function withPlane<T>(
       });
     const resumeMigration = async ({ host, replica }: Orphan) => {
       const input = await recordedInput(given.client, host, replica, { isAlone: true });
-      return new MigrationClient(given).start(input, { isFromRecord: true });
+      return new MigrationClient(given).start(input, { isFromRecord: true, lift });
     };
     return work({
       clusters: new ClusterClient(given),

@@ -2,9 +2,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
+import type { MigrationClient } from '../../client/temporal/migration-client.ts';
 import { isOverloaded } from '../../client/temporal/overload.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { addOverrides, type Override } from '../../core/migration/overrides.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 import type { Job, MemberRecord } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { ServerWatch, type Servers } from '../../remote/server-watch.ts';
@@ -28,6 +30,7 @@ import type { Display } from './text/display.ts';
 import { progressEvents, progressTable } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
 import { showUnitLogs } from './text/server-output.ts';
+import { startUndoing, undoObstacles, type Undoing } from './undoing.ts';
 
 const lookEveryMs = 1_000;
 
@@ -37,6 +40,7 @@ const reconnectLooks = 15;
 export interface Followed {
   readonly job: Job;
   readonly client: ClusterClient;
+  readonly migrations: MigrationClient;
   readonly machines: Machines;
   readonly watch: ServerWatch;
   readonly lowDisks: LowDisks;
@@ -46,6 +50,8 @@ export interface Followed {
   readonly mayAsk: boolean;
   /** The overrides of this command. `reverted-machine` is removed once it has been sent. */
   readonly allowed?: Set<Override>;
+  /** The ids of the decisions that this command may undo without a question. */
+  readonly lift?: readonly string[] | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -93,11 +99,13 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         if (answer === null) return { ...ending, question: move.question };
         wish = answer;
       } else {
-        await awaiting(run, `the control plane to ${move.do}`, () => request(run, move));
         // A new rollout would otherwise move forward until the next look.
-        if (move.do === 'start' && wish.decision === 'rollback')
-          await request(run, { do: 'rollback' });
-        else if (move.do === 'start') await passSkips(run, await reportOf(run));
+        const turnsBack = move.do === 'start' && wish.decision === 'rollback';
+        const isSent =
+          (await request(run, move, wish)) &&
+          (!turnsBack || (await request(run, { do: 'rollback' }, wish)));
+        if (!isSent) return { ...ending, question: 'stuck' };
+        if (move.do === 'start' && !turnsBack) await passSkips(run, await reportOf(run));
         wish = wishAfter(move, seen, wish);
       }
     } catch (error) {
@@ -213,26 +221,46 @@ function show({ display, job, page }: Followed, seen: Look, { decision }: Wish):
   display.show(`${progressTable(progress)}\nweb page ${page}`, progressEvents(progress));
 }
 
-async function request({ client, job, display, allowed }: Followed, move: Move): Promise<void> {
+/** @returns false if an abandon or a rollback stands that the operator does not want to undo */
+async function request(run: Followed, move: Move, { decision }: Wish): Promise<boolean> {
+  const { client, job, display, allowed } = run;
   const { cluster } = job.rollout;
+  const undoing = undoingOf(run);
+  const send = (work: () => Promise<unknown>): Promise<unknown> =>
+    awaiting(run, `the control plane to ${move.do}`, work);
   const mayFinalize = move.do === 'finalize' || move.do === 'resume';
   if (mayFinalize && allowed?.has('unhealthy-node'))
-    await client.allow(cluster, ['unhealthy-node']);
+    await send(() => client.allow(cluster, ['unhealthy-node']));
   if (move.do === 'start') {
-    await client.start(rolloutOfJob(job), { site: addOverrides(job) }).catch((error: unknown) => {
-      // Only this operator can have abandoned it, on its page, and has now asked to try again.
-      if (!hasCode(error, 'run.abandoned')) throw error;
-      display.say(`continuing, although ${error.details['actual']}`);
-      return client.resume(cluster, { lift: error.details['lift']?.split(',') ?? [] });
-    });
-  } else if (move.do === 'finalize') await client.finalize(cluster);
+    const start = () => client.start(rolloutOfJob(job), { site: addOverrides(job) });
+    return startUndoing(undoing, () => send(start));
+  }
+  if (move.do === 'finalize') await send(() => client.finalize(cluster));
   else if (move.do === 'rollback') {
     const reason = 'requested with quorumshift migrate';
-    await client.rollback(cluster, { member: null, reason, endsIfNone: true });
+    await send(() => client.rollback(cluster, { member: null, reason, endsIfNone: true }));
+    return undoObstacles(undoing, true);
   } else if (move.do === 'resume') {
+    if (!(await undoObstacles(undoing, decision === 'rollback'))) return false;
     display.say('trying again');
-    await client.resume(cluster);
+    await send(() => client.resume(cluster));
   }
+  return true;
+}
+
+function undoingOf(run: Followed): Undoing {
+  const { job, client, migrations, lift, display } = run;
+  const confirm = async (question: string): Promise<boolean> =>
+    (await whileAsking(run, () => ask(oneLine(question), 'yes', 'no'))) === 'yes';
+  return {
+    cluster: job.rollout.cluster,
+    skipped: job.skipped,
+    client,
+    migrations,
+    lift,
+    confirm: run.mayAsk ? confirm : null,
+    say: display.say,
+  };
 }
 
 /**

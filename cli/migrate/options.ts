@@ -35,6 +35,7 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly rollback?: boolean;
   readonly status?: boolean;
   readonly skip?: readonly string[];
+  readonly lift?: readonly string[];
   readonly trustLocalUsers?: boolean;
   readonly allow?: readonly Override[];
   readonly remoteDir?: string;

@@ -279,12 +279,14 @@ async function followToEnd(
     {
       ...running,
       watch,
+      migrations,
       lowDisks,
       stuck: new StuckWorkflows(plane.clientOptions, job.rollout, running.display.say),
       page: plane.page,
       mayAsk,
       signal,
       allowed: new Set(options.allow),
+      lift: options.lift,
     },
     { decision, retry: isContinued ? attempts : null },
   );

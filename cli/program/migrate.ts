@@ -7,7 +7,7 @@ import { programNames } from '../../core/raft/programs.ts';
 import { requireMigrateSystem } from '../options/require-linux.ts';
 import { outputOption, parseSeconds } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { allowOption } from './shared-options.ts';
+import { allowOption, liftOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/migrate.ts'));
 
@@ -56,11 +56,13 @@ export function addCommands(program: Command): void {
     )
     .option('--rollback', 'roll the open migration back, which restarts its servers')
     .option('--skip <server>', 'do not migrate this server, or try it again; repeatable', repeated)
+    .addOption(liftOption('undo these abandons, or rollbacks of one server, without asking'))
     .addOption(
       new Option('--status', 'show the open migration, and change nothing').conflicts([
         'finalize',
         'rollback',
         'skip',
+        'lift',
         'dryRun',
       ]),
     )

@@ -7,7 +7,7 @@ import { migrationRequests } from '../../client/steering-requests.ts';
 import { outputOption, hostSocketOption, stateDirOption, parseListLimit } from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addWatchOptions } from './shared-options.ts';
+import { addConnectionOptions, addWatchOptions, liftOption } from './shared-options.ts';
 import { addSteering, reasonOption } from './steering.ts';
 
 const load = () => import('../commands/operate.ts');
@@ -72,6 +72,7 @@ export function addCommands(program: Command): void {
           '--from-record',
           'start a new workflow for the rollback, if the old one is gone; needs Temporal',
         ),
+        liftOption('with --from-record: undo the abandon with this id'),
         new Option('--cancel', migrationRequests['cancel-rollback'].description).conflicts(
           'fromRecord',
         ),

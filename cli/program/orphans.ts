@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { exitCodes } from '../../core/error-registry.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions } from './shared-options.ts';
+import { addConnectionOptions, liftOption } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/orphans.ts'));
 
@@ -16,8 +16,9 @@ export function addCommands(program: Command): void {
     .option('--host <names>', 'ask the agents of these machines, such as m1,m2')
     .option(
       '--resume',
-      'continue each, except abandoned rollouts; a named member continues without its rollout',
+      'continue each, except abandoned runs; a named member continues without its rollout',
     )
+    .addOption(liftOption('with --resume: undo these abandons of the named replicas'))
     .addOption(outputOption())
     .addHelpText(
       'after',

@@ -18,6 +18,14 @@ export function addConnectionOptions(command: Command): Command {
   return addApiOption(addTemporalOptions(command));
 }
 
+export function liftOption(description: string): Option {
+  return new Option('--lift <ids>', description).argParser((text) => {
+    if (/^[\da-f]{8}(,[\da-f]{8})*$/.test(text)) return text.split(',');
+    if (text === 'none') return [];
+    throw new InvalidArgumentError('Copy the ids from the printed command, or give "none".');
+  });
+}
+
 export function addApiOption(command: Command): Command {
   return command.addOption(
     new Option(

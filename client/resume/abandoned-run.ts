@@ -1,6 +1,6 @@
 /** Keeps a request that does not name an abandon from undoing it (OPS-16). */
 import { standingOf } from '../../core/decisions/ledger.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { resumeCommand, subjectText } from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
 import { abandonsToUndo, type Situation } from '../../core/situation/situation.ts';
@@ -37,6 +37,13 @@ export async function requireNotAbandoned(
   const run = { ...found, parent: null, above: null };
   const accounts = await lastAccounts(sources, run);
   requireNamed(await readSituation(sources, run, { isWhole: true, accounts }), lift);
+}
+
+/** Makes a `run.abandoned` name the command that the operator has run, and keeps other errors. */
+export function namingCommand(error: unknown, command: string): unknown {
+  if (!hasCode(error, 'run.abandoned')) return error;
+  const { subject = '', actual = '', lift = '' } = error.details;
+  return fail('run.abandoned', { subject, actual, command, lift });
 }
 
 /** Without the store, only the closed workflow knows who has abandoned it, as a status shows. */
