@@ -21,7 +21,7 @@ const runOnMachines = /^quorumshift migrate .*--ssh /;
 
 /** They need the running demo, against which test/e2e/demo.test.ts runs the README's blocks. */
 export const runInDemo: RegExp =
-  /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*|^.* status prod\n.* --if-interrupted$/m;
+  /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*|^.* status prod\n.* resume prod$/m;
 
 const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
 const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;

@@ -1,4 +1,7 @@
-/** Finds advice that would lift whatever pause or stop it meets (OPS-16). */
+/**
+ * Finds advice whose effect depends on its reader: a plain resume also lifts that person's own
+ * pause, which may be keeping a node down for a repair (OPS-16).
+ */
 
 /** A whole command, or a bare `resume` that a sentence tells the reader to run. */
 const beginnings = ['quorumshift ', '(?:cluster|fleet) ', '(?:[Rr]un|send|then|use) ["`]'];

@@ -1,6 +1,6 @@
 /**
- * Nothing advises a plain `resume`. This reads the manual, the errors, the help and every text in
- * the source. The simulator applies the same rule to each status and notification that it sees.
+ * The product advises no plain `resume`. This reads the errors and every other text in the source.
+ * The simulator applies the same rule to each status and notification that it sees.
  */
 import { expect, test } from 'vitest';
 
@@ -8,19 +8,15 @@ import { plainResumes } from '../setup/plain-resumes.ts';
 import { sourceFiles } from './source-files.ts';
 
 /** These name a command, and advise nothing. */
-const [headings, comments] = [/^### .*$/gm, /^\s*(?:\/\/|\/?\*).*$/gm];
+const comments = /^\s*(?:\/\/|\/?\*).*$/gm;
 
-test('no page, error, help, status or notification advises a plain resume [OPS-16]', () => {
-  const files = sourceFiles(['.md', '.ts', '.tsx', '.yaml']).filter(
-    ({ path }) => !path.startsWith('test/') && path !== 'CHANGELOG.md',
+test('no error, status or notification advises a plain resume [OPS-16]', () => {
+  const files = sourceFiles(['.ts', '.tsx', '.yaml']).filter(
+    ({ path }) => !path.startsWith('test/'),
   );
-  expect(files.map(({ path }) => path)).toEqual(
-    expect.arrayContaining(['docs/reference/errors.md', 'docs/reference/command-line.md']),
-  );
+  expect(files.map(({ path }) => path)).toContain('core/error-codes/migration.ts');
   const found = files.flatMap(({ path, text }) =>
-    plainResumes(text.replaceAll(path.endsWith('.md') ? headings : comments, '')).map(
-      (command) => `${path}: ${command}`,
-    ),
+    plainResumes(text.replaceAll(comments, '')).map((command) => `${path}: ${command}`),
   );
   expect(found).toEqual([]);
 });

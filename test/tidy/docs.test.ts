@@ -28,3 +28,9 @@ test('every text in the table of waits is one that the product prints', () => {
   expect(texts.length).toBeGreaterThan(10);
   expect(texts.filter((wait) => !sources.some(({ text }) => text.includes(wait)))).toEqual([]);
 });
+
+test('the page on holds has at most 1,200 words', () => {
+  const { text = '' } = pages.find(({ path }) => path === 'docs/operate/holds.md') ?? {};
+  expect(text).toContain('## Resume');
+  expect(text.trim().split(/\s+/).length).toBeLessThanOrEqual(1_200);
+});
