@@ -5,7 +5,15 @@ import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 
 import type { AuditLine } from '../../control/audit/audit-chain.ts';
-import { keptHoldsIn, runPasts } from '../../control/runs/run-past.ts';
+import { decisionsIn } from '../../control/runs/earlier-decisions.ts';
+import { runPasts, type RunPast } from '../../control/runs/run-past.ts';
+import {
+  earlierDecision,
+  type Authored,
+  type Decision,
+  type PlainHold,
+} from '../../core/decisions/decision.ts';
+import { without } from '../../core/without.ts';
 
 /** @param story words such as `pause`, `pause:ann`, `r2/start` or the API's `fleet.stop!` */
 function pastsOf(subject: string, story: string) {
@@ -27,19 +35,21 @@ function pastsOf(subject: string, story: string) {
     };
     return { ...line, ...own, role: null, previous: '', hash: '' };
   });
-  return runPasts(lines).map(({ id, hold, abandonedBy, endedMs }) =>
-    [id, hold && `${hold.kind}:${hold.by}`, abandonedBy && 'abandoned', endedMs && 'ended']
-      .filter(Boolean)
-      .join(' '),
-  );
+  const decisions = decisionsIn(lines);
+  return runPasts(lines).map(({ id, endedMs }) => {
+    const standing = decisions.flatMap(({ runId, decision: { kind, by } }) =>
+      runId === id ? `${kind}${kind === 'abandoned' ? '' : `:${by}`}` : [],
+    );
+    return [id, ...standing, ...(endedMs === null ? [] : ['ended'])].join(' ');
+  });
 }
 
 test.each([
   ['cluster/kv', 'start pause start', ['r1 paused:ann']],
   ['cluster/kv', 'start pause resume', ['r1']],
   ['cluster/kv', 'start stop', ['r1']],
-  ['cluster/kv', 'start pause pause:fleet/f', ['r1 paused:ann']],
-  ['cluster/kv', 'start pause:fleet/f pause', ['r1 paused:ann']],
+  ['cluster/kv', 'start pause pause:fleet/f', ['r1 paused:ann paused:fleet/f']],
+  ['cluster/kv', 'start pause:fleet/f pause', ['r1 paused:fleet/f paused:ann']],
   ['cluster/kv', 'start pause abandon end', ['r1 paused:ann abandoned']],
   ['cluster/kv', 'start abandon end start', ['r1']],
   ['cluster/kv', 'start pause end', ['r1 ended']],
@@ -48,21 +58,21 @@ test.each([
   ['cluster/kv', 'start r2/start r2/refuse-start', ['r1']],
   ['cluster/kv', 'start cluster.abandon', ['r1']],
   ['cluster/kv', 'start cluster.abandon!', ['r1 abandoned']],
-  ['fleet/f', 'stop:bob start pause', ['r1 stopped:bob']],
+  ['fleet/f', 'stop:bob start pause', ['r1 stopped:bob paused:ann']],
   ['fleet/f', 'start fleet.stop!', ['r1 stopped:ann']],
 ])('the lines of %s, "%s", leave %j', (subject, story, pasts) => {
   expect(pastsOf(subject, story)).toEqual(pasts);
 });
 
 test.each([
-  ['keep-pause resume', ['waits']],
-  ['keep-pause pause', ['taken']],
-  ['keep-pause pause resume', []],
-  ['pause resume keep-pause', []],
-  ['keep-pause abandon end', ['waits']],
-  ['keep-pause end', []],
-  ['keep-pause start pause resume refuse-start', ['waits']],
-])('after "%s", the queued holds are %j [OPS-20]', (story, states) => {
+  ['keep-pause resume', 1],
+  ['keep-pause pause', 1],
+  ['keep-pause pause resume', 0],
+  ['pause resume keep-pause', 0],
+  ['keep-pause abandon end', 1],
+  ['keep-pause end', 0],
+  ['keep-pause start pause resume refuse-start', 1],
+])('after "%s", %i pauses stand [OPS-20]', (story, count) => {
   const subject = 'cluster/kv';
   const lines = `start ${story}`.split(' ').map((action, i): AuditLine => {
     const key = { 'keep-pause': 'kept/o1', pause: 'pause/o1' }[action] ?? `${i}`;
@@ -70,27 +80,55 @@ test.each([
     const said = { by: 'ann', role: null, reason: '', digests: [], outcome: null };
     return { id: `${subject}/r1/${key}`, subject, action, ...chain, ...said };
   });
-  const kept = keptHoldsIn(lines, { subject, id: 'r1' });
-  expect(kept.map(({ isTaken }) => (isTaken ? 'taken' : 'waits'))).toEqual(states);
+  expect(decisionsIn(lines).filter(({ decision }) => decision.kind === 'paused')).toHaveLength(
+    count,
+  );
 });
 
 /** A subject's lines from the simulator, and what c980ecb has read after each of them. */
 interface Story {
   readonly lines: readonly AuditLine[];
-  readonly id: string;
-  readonly read: readonly unknown[];
+  readonly read: readonly Read[];
 }
 
-test('runs and kept holds are read as c980ecb has read them [OPS-20]', () => {
-  const bytes = gunzipSync(readFileSync('test/golden/control/holds-c980ecb.json.gz'));
-  const stories = JSON.parse(bytes.toString()) as Story[];
-  expect(stories.length).toBeGreaterThan(20);
-  for (const { lines, id, read } of stories) {
-    const now = lines.map(({ subject }, i) => {
-      const before = lines.slice(0, i + 1);
-      return { pasts: runPasts(before), kept: keptHoldsIn(before, { subject, id }) };
-    });
-    expect(now).toEqual(read);
+interface Read {
+  readonly pasts: readonly (RunPast & { holds: PlainHold[]; abandon?: Authored })[];
+  readonly kept: readonly { hold: PlainHold; isTaken: boolean }[];
+}
+
+const bytes = gunzipSync(readFileSync('test/golden/control/holds-c980ecb.json.gz'));
+const moments = (JSON.parse(bytes.toString()) as Story[]).flatMap(({ lines, read }) =>
+  read.map((one, i) => ({ lines: lines.slice(0, i + 1), ...one })),
+);
+
+test('runs are read as c980ecb has read them [OPS-20]', () => {
+  expect(moments.length).toBeGreaterThan(300);
+  for (const { lines, pasts } of moments)
+    expect(pasts).toMatchObject(
+      runPasts(lines).map(
+        (one) => JSON.parse(JSON.stringify(without(one, ['isAbandoned']))) as object,
+      ),
+    );
+});
+
+test('the holds and abandons that c980ecb has read keep their printed ids [OPS-20]', () => {
+  const textOf = (hold: PlainHold | Decision): string => `${hold.by} ${hold.kind} ${hold.id}`;
+  for (const { lines, pasts, kept } of moments) {
+    const subject = lines[0]?.subject ?? '';
+    // A member's pause line lacks the time with which its queued pause was printed.
+    const isMember = subject.startsWith('replica/');
+    const queued = kept.filter(({ isTaken }) => isMember || !isTaken);
+    const isQueued = ({ by }: PlainHold): boolean =>
+      queued.some(({ hold, isTaken }) => isTaken && hold.by === by);
+    const printed = [
+      ...pasts.flatMap(({ holds }) => holds.filter((hold) => !isQueued(hold))),
+      ...queued.map(({ hold }) => hold),
+      ...pasts.flatMap(({ abandon }) =>
+        abandon ? { ...abandon, kind: 'abandoned' as const } : [],
+      ),
+    ].map((one) => textOf(earlierDecision(one.kind, subject, one)));
+    const found = decisionsIn(lines).map(({ decision }) => textOf(decision));
+    expect(new Set(found), lines.map(({ id }) => id).join(' ')).toEqual(new Set(printed));
   }
 });
 

@@ -55,9 +55,14 @@ onBothDatabases(missing('postgres'), (withStore) => {
       );
       const kept = { subject: `cluster/${cluster}`, id, run: storedCluster(state)?.run ?? null };
       const hasPart = async () =>
-        (
-          await recallRun(store, { subject: 'fleet/f', id, withDetails: true })
-        ).details?.parts?.some(({ abandon }) => abandon);
+        (await recallRun(store, { subject: 'fleet/f', id, withDetails: true })).decisions.some(
+          ({ kind }) => kind === 'abandoned',
+        );
+      await store.audit.append({
+        ...auditFact(`${kept.subject}/${id}/0`),
+        action: 'start',
+        subject: kept.subject,
+      });
       await store.runs.put({ ...kept, version: 1 });
       expect(await hasPart()).toBe(false);
       const subject = `replica/${cluster}/n1`;

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { withLiveAccounts } from '../../client/resume/source-facts.ts';
-import { holdId, type Hold } from '../../core/decisions/decision.ts';
+import { holdOf, type Hold } from '../../core/decisions/decision.ts';
 import {
   causeOf,
   type Account,
@@ -11,14 +11,18 @@ import {
 } from '../../core/situation/answers.ts';
 import { resumedTexts, situationTexts } from '../../core/situation/sentences.ts';
 import { situationOf } from '../../core/situation/situation.ts';
+import { decisionBy } from '../workflows/standing.ts';
 
 const [fleet, cluster, member] = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
 const sibling = 'replica/kv/n1';
-const abandon = { by: 'eve', reason: '' };
+const abandon = decisionBy('abandoned', cluster, { by: 'eve', reason: '' });
 const terminated = { run: 'terminated', outcome: null, startedMs: 5 } as const;
 const rolledBack = { run: 'completed', outcome: 'rolled-back', startedMs: 5 } as const;
 const open = { startedMs: 5, endedMs: null };
-const pause = (by: string): Hold => ({ kind: 'paused', by, reason: '' });
+const pause = (by: string, subject = cluster): Hold =>
+  decisionBy('paused', subject, { by, reason: '' });
+/** A release before 0.17.0 has passed a rollout's pause on under that rollout's name. */
+const passedOn = (by: string): Hold => holdOf({ kind: 'paused', by, reason: '' }, '');
 
 test.each<[RunAnswers, Cause | null]>([
   [{ subject: member, workflow: { ...terminated, run: 'failed' } }, null],
@@ -26,7 +30,7 @@ test.each<[RunAnswers, Cause | null]>([
     {
       subject: member,
       workflow: null,
-      reported: { subject: member, abandon },
+      reported: { subject: member, abandon: { ...abandon, subject: member } },
       record: { migration: 'unbegun' },
     },
     'abandoned',
@@ -82,8 +86,8 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     'a pause that a fleet has left on a cluster and its member',
     member,
     [
-      running(member, { holds: [pause(cluster)] }),
-      running(cluster, { holds: [pause(fleet)] }),
+      running(member, { holds: [passedOn(cluster)] }),
+      running(cluster, { holds: [passedOn(fleet)] }),
       running(fleet),
     ],
     [],
@@ -101,12 +105,12 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     fleet,
     [running(fleet), running(cluster, { holds: [pause('bob')] }), lostMember, failed(sibling)],
     [noMember, 'bob paused cluster kv'],
-    `cluster resume kv --lift ${holdId(pause('bob'))}`,
+    `cluster resume kv --lift ${pause('bob').id}`,
   ],
   [
     'a lost member beside a failed one that is paused',
     cluster,
-    [running(cluster), { ...lostMember, stored: open }, failed(sibling, pause('bob'))],
+    [running(cluster), { ...lostMember, stored: open }, failed(sibling, pause('bob', sibling))],
     [noMember, 'bob paused kv/n1'],
     'resume kv/n2 --if-interrupted',
   ],
@@ -115,12 +119,12 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     member,
     [running(cluster, { holds: [pause('bob')] })],
     ['bob paused cluster kv'],
-    `cluster resume kv --lift ${holdId(pause('bob'))}`,
+    `cluster resume kv --lift ${pause('bob').id}`,
   ],
   [
     'the first answer about a run counts',
     member,
-    [running(member), running(member, { holds: [pause('bob')] })],
+    [running(member), running(member, { holds: [pause('bob', member)] })],
     [],
     null,
   ],
@@ -144,13 +148,13 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     'cluster resume kv --if-interrupted',
   ],
   [
-    'a kept hold is shown unless the run has taken the same author’s of the same kind [OPS-20]',
+    'a hold is shown once, although the store and a report have it [OPS-20]',
     cluster,
     [
       {
         ...lostCluster,
-        stored: { ...open, holds: [pause('bob')] },
-        kept: [{ ...pause('bob'), kind: 'stopped' }, pause('ann'), pause('bob')],
+        reported: { subject: cluster, holds: [pause('bob')] },
+        kept: [{ ...pause('bob'), kind: 'stopped', id: 's' }, pause('ann'), pause('bob')],
       },
     ],
     [

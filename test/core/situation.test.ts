@@ -3,19 +3,24 @@ import { expect, test } from 'vitest';
 
 import { acceptedText } from '../../cli/text/request-text.ts';
 import { recordedFacts } from '../../client/resume/source-facts.ts';
-import { holdId, type Hold } from '../../core/decisions/decision.ts';
+import { decisionOf, holdOf, type Decision, type Hold } from '../../core/decisions/decision.ts';
 import type { Account, RunAnswers, StoredFacts } from '../../core/situation/answers.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
 import { situationOf } from '../../core/situation/situation.ts';
 import { interruptionIn } from '../../core/view/interruption.ts';
 import { bareView } from '../../core/view/run-view.ts';
 import { view } from '../workflows/situations.ts';
+import { decisionBy } from '../workflows/standing.ts';
 
 const [fleet, cluster, member] = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
-const stop: Hold = { kind: 'stopped', by: 'ann', reason: 'errors', atMs: 60_000 };
-const pause: Hold = { kind: 'paused', by: 'bob', reason: 'a disk' };
-const passedOn: Hold = { kind: 'paused', by: fleet, reason: '' };
-const abandon = { by: 'eve', reason: 'wrong target' };
+const stop = decisionBy('stopped', fleet, { by: 'ann', reason: 'errors', atMs: 60_000 });
+const pauseOf = (subject: string): Hold =>
+  decisionBy('paused', subject, { by: 'bob', reason: 'a disk' });
+const pause = pauseOf(member);
+/** A release before 0.17.0 has passed its fleet's pause on under the fleet's name. */
+const passedOn = holdOf({ kind: 'paused', by: fleet, reason: '' }, cluster);
+const abandonOf = (subject: string): Decision<'abandoned'> =>
+  decisionBy('abandoned', subject, { by: 'eve', reason: 'wrong target' });
 const terminated = { run: 'terminated', outcome: null, startedMs: 5 } as const;
 const stopped = 'ann stopped fleet prod: errors (1970-01-01 00:01 UTC)';
 const isLost = 'Temporal no longer has its workflow';
@@ -23,8 +28,11 @@ const calm = 'it has left no node down';
 const needs = 'a resume needs the role approve, because';
 const unknown = `${needs} the control store does not show that nobody abandoned it`;
 
-function lost(subject: string, more: Partial<StoredFacts> = {}): RunAnswers {
-  return { subject, workflow: null, stored: { startedMs: 5, endedMs: null, holds: [], ...more } };
+function lost(
+  subject: string,
+  { holds = [], ...more }: Partial<StoredFacts> & Pick<Account, 'holds'> = {},
+): RunAnswers {
+  return { subject, workflow: null, kept: holds, stored: { startedMs: 5, endedMs: null, ...more } };
 }
 
 function running(subject: string, more: Partial<Account> = {}): RunAnswers {
@@ -44,45 +52,50 @@ function recorded(migration: 'in-transition' | 'open' | 'ended', holds: Hold[] =
 const rows: [string, RunAnswers[], string[], string | null][] = [
   ['a calm run', [running(fleet)], [], null],
   ['an ended run', [lost(fleet, { endedMs: 9, holds: [stop] })], [], null],
-  ['an adopted member', [{ ...recorded('ended'), ...part(member, { abandon }) }], [], null],
+  [
+    'an adopted member',
+    [{ ...recorded('ended'), ...part(member, { abandon: abandonOf(member) }) }],
+    [],
+    null,
+  ],
   [
     'a lost fleet with paused parts',
-    [lost(fleet), lost(cluster, { holds: [pause, passedOn] }), recorded('in-transition', [pause])],
+    [lost(fleet), lost(cluster, { holds: [pauseOf(cluster)] }), recorded('in-transition', [pause])],
     ['kv/n2 is down', isLost, 'bob paused cluster kv: a disk', 'bob paused kv/n2: a disk'],
     'fleet resume prod --if-interrupted',
   ],
   [
     'a member of an abandoned cluster',
-    [recorded('in-transition'), lost(cluster, { abandon })],
+    [recorded('in-transition'), lost(cluster, { abandon: abandonOf(cluster) })],
     [
       'eve abandoned cluster kv: wrong target',
       'kv/n2 is down',
       isLost,
       `${needs} it was abandoned`,
     ],
-    `resume kv/n2 --lift ${holdId({ ...abandon, kind: 'abandoned' })}`,
+    `resume kv/n2 --lift ${abandonOf(cluster).id}`,
   ],
   [
     'a cluster that its abandoned fleet has left paused',
-    [running(cluster, { holds: [passedOn] }), lost(fleet, { abandon })],
+    [running(cluster, { holds: [passedOn] }), lost(fleet, { abandon: abandonOf(fleet) })],
     ['eve abandoned fleet prod: wrong target', 'fleet/prod paused it'],
-    `cluster resume kv --lift ${holdId(passedOn)}`,
+    `cluster resume kv --lift ${passedOn.id}`,
   ],
   [
     'a cluster beside an abandoned one',
-    [lost(cluster), lost(fleet), part('cluster/other', { abandon })],
+    [lost(cluster), lost(fleet), part('cluster/other', { abandon: abandonOf('cluster/other') })],
     [calm, isLost, `${needs} a part of it was abandoned`],
-    `cluster resume kv --lift ${holdId({ ...abandon, kind: 'abandoned' })}`,
+    `cluster resume kv --lift ${abandonOf('cluster/other').id}`,
   ],
   [
     'a lost cluster of a stopped fleet',
     [lost(cluster), running(fleet, { holds: [stop] }), recorded('in-transition')],
     ['kv/n2 is down', isLost, stopped],
-    `fleet resume prod --lift ${holdId(stop)}`,
+    `fleet resume prod --lift ${stop.id}`,
   ],
   [
     'a paused cluster of a lost and stopped fleet',
-    [running(cluster, { holds: [pause, passedOn] }), lost(fleet, { holds: [stop] })],
+    [running(cluster, { holds: [pauseOf(cluster), stop] }), lost(fleet, { holds: [stop] })],
     ['no workflow runs for fleet prod', stopped, 'bob paused it: a disk'],
     'fleet resume prod --if-interrupted',
   ],
@@ -105,13 +118,13 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     'a paused member in a failed cluster',
     [running(fleet), part(cluster, { hasFailed: true }), part(member, { holds: [pause] })],
     ['bob paused kv/n2: a disk'],
-    `resume kv/n2 --lift ${holdId(pause)}`,
+    `resume kv/n2 --lift ${pause.id}`,
   ],
   [
     'a failed member that is paused itself',
     [running(cluster), part(member, { hasFailed: true, holds: [pause] })],
     ['bob paused kv/n2: a disk'],
-    `resume kv/n2 --lift ${holdId(pause)}`,
+    `resume kv/n2 --lift ${pause.id}`,
   ],
   [
     'a finalized run with a later start in the store',
@@ -180,7 +193,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     'an abandon that a later workflow has undone',
     [
       {
-        ...lost(cluster, { abandon: { ...abandon, atMs: 4 } }),
+        ...lost(cluster, { abandon: { ...abandonOf(cluster), atMs: 4 } }),
         workflow: { ...terminated, run: 'running' },
       },
     ],
@@ -195,8 +208,11 @@ test.each(rows)('%s', (_name, runs, texts, next) => {
   expect(situation.next?.command ?? null).toBe(next && `quorumshift ${next}`);
 });
 
-test('the same request at another time has another id', () => {
-  expect(holdId({ ...stop, atMs: 60_001 })).not.toBe(holdId(stop));
+test('a repeated request has the same id, and another request in the same words has another', () => {
+  const idOf = (operationId: string, atMs: number): string =>
+    decisionOf('stopped', fleet, { by: 'ann', operationId, atMs }).id;
+  expect(idOf('o1', 2)).toBe(idOf('o1', 1));
+  expect(idOf('o2', 1)).not.toBe(idOf('o1', 1));
 });
 
 test.each([

@@ -1,7 +1,7 @@
 /** Which resumes a held migration, cluster and fleet take. Each would let a node be stopped. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../core/decisions/decision.ts';
+import { decisionOf } from '../../core/decisions/decision.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import type { Lifting } from '../../workflows/messages.ts';
@@ -12,6 +12,12 @@ import { cluster, migration, nowMs } from '../workflows/situations.ts';
 
 const ofAnn = { by: 'ann', reason: 'a repair', atMs: nowMs, operationId: '1' };
 const ofBob = { by: 'bob', operationId: '2' };
+
+const subjects: Record<string, string> = {
+  migration: 'replica/kv/n1',
+  cluster: 'cluster/kv',
+  fleet: 'fleet/f',
+};
 
 /** Returns the check of a resume, in a run that Ann has paused or not. */
 const runs: Record<string, (isPaused: boolean) => (form: Lifting) => unknown> = {
@@ -32,8 +38,8 @@ const runs: Record<string, (isPaused: boolean) => (form: Lifting) => unknown> = 
   },
 };
 
-describe.each(Object.entries(runs))('a %s [OPS-16]', (_name, checkOf) => {
-  const hers = holdId({ ...ofAnn, kind: 'paused' });
+describe.each(Object.entries(runs))('a %s [OPS-16]', (name, checkOf) => {
+  const hers = decisionOf('paused', subjects[name] ?? '', ofAnn).id;
 
   test.each([[[]], [['0123abcd']]])('that somebody has paused refuses to lift %j', (lift) => {
     expect(() => checkOf(true)({ lift })).toThrow(/ann paused it/);

@@ -41,6 +41,7 @@ import {
   type Check,
 } from './outcomes.ts';
 import { storiesOn, type Events } from './stories.ts';
+import { decisionBy } from '../workflows/standing.ts';
 
 function call({ context: { agentId }, world }: Machine) {
   const token = { lease: world.memory.view?.lease ?? 0, step: world.memory.step };
@@ -74,7 +75,7 @@ const starts = (m: Machine): number => readFileSync(`${m.root}/starts`).length;
 
 const rescueEvents: Events = {
   armed: (m) => keepAlive(m.context, { ...call(m), holds: false, rescues: true }),
-  'workflow is abandoned': (m) => report(m, { abandon: { by: 'ann', reason: '' } }),
+  'workflow is abandoned': (m) => report(m, { abandon: decisionBy('abandoned', 'replica/kv/n1') }),
   'workflow has failed': (m) => report(m, { problem: { kind: 'failed', reason: '', remedy: '' } }),
   'workflow works': (m) => report(m, {}),
   'workflow pauses': (m) =>

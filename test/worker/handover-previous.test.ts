@@ -7,7 +7,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 
 import { previousTaskQueue } from '../../core/ids.ts';
-import { holdId, isInherited, type Hold } from '../../core/decisions/decision.ts';
+import {
+  earlierDecision,
+  idsOf,
+  isByPerson,
+  type PlainHold,
+} from '../../core/decisions/decision.ts';
 import { without } from '../../core/without.ts';
 import { checkpointSchema, type Checkpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';
@@ -16,7 +21,7 @@ import type { Operation } from '../../workflows/messages.ts';
 import { and, eventsOf, namesOf, whole } from './earlier-runs.ts';
 
 interface Shown {
-  readonly holds: readonly Hold[];
+  readonly holds: readonly PlainHold[];
   readonly waiting: string | null;
   readonly requested: 'rollback' | 'finalize' | null;
 }
@@ -59,11 +64,11 @@ describe.each(Object.keys(statuses).filter((name) => name.startsWith('open-conti
     test('keeps the operators’ holds with their ids, a requested finalize and a failed step', () => {
       const { holds, requested, waiting } = statuses[name] as Shown;
       const checkpoint = handedOver(justContinued(name));
-      const given = checkpoint.inbox.flatMap((one) => (one.name === 'pause' ? [one.given] : []));
-      const kept = ('holds' in checkpoint && checkpoint.holds) || (given as Hold[]);
-      const idsOf = (all: readonly Hold[]): string[] =>
-        all.filter((one) => !isInherited(one)).map(holdId);
-      expect(idsOf(kept)).toEqual(idsOf(holds));
+      const kept = 'decisions' in checkpoint ? checkpoint.decisions : [];
+      const printed = holds.map((hold) => earlierDecision(hold.kind, '', hold));
+      expect(idsOf(kept.filter(isByPerson)).toSorted()).toEqual(
+        idsOf(printed.filter(isByPerson)).toSorted(),
+      );
       if (checkpoint.kind !== 'migration') return;
       expect(namesOf(checkpoint).includes('complete')).toBe(requested === 'finalize');
       expect(checkpoint.progress.failure !== undefined).toBe(waiting === 'failed');

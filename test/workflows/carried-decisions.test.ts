@@ -1,20 +1,20 @@
 /** Decisions that a workflow has received from another one. */
 import { expect, test } from 'vitest';
 
-import { holdId, type Hold } from '../../core/decisions/decision.ts';
+import { type Hold } from '../../core/decisions/decision.ts';
 import { grant, GroupState, takeDeparture } from '../../workflows/group/next-action.ts';
 import { requireNamed } from '../../workflows/shared/decisions.ts';
 import { restoreSigned, type Carrying } from '../../workflows/shared/signed-orders.ts';
 import { nowMs, request } from './situations.ts';
+import { decisionBy } from './standing.ts';
 
 test('a resume must name every operator’s pause, but not that of the fleet [OPS-16]', () => {
-  const [own, other, passedOn] = ['ann', 'bob', 'fleet/f'].map((by): Hold => ({
-    kind: 'paused',
-    by,
-    reason: '',
-  })) as [Hold, Hold, Hold];
-  const resume = (...holds: Hold[]): void =>
-    requireNamed({ subject: 'cluster/kv', holds }, { lift: [holdId(own)] });
+  const [own, other] = ['ann', 'bob'].map((by) =>
+    decisionBy('paused', 'cluster/kv', { by, reason: '' }),
+  ) as [Hold, Hold];
+  const passedOn = decisionBy('paused', 'fleet/f');
+  const resume = (...decisions: Hold[]): void =>
+    requireNamed({ subject: 'cluster/kv', decisions }, { lift: [own.id] });
   expect(() => resume(own, passedOn)).not.toThrow();
   expect(() => resume(own, passedOn, other)).toThrow(
     'Cannot resume cluster kv with this --lift, because bob paused it',

@@ -18,6 +18,7 @@ import {
   type Row,
 } from './cluster-rows.ts';
 import { cluster, edit, names, nowMs, proof, raft } from './situations.ts';
+import { stand } from './standing.ts';
 
 const beginning: readonly Row[] = [
   [
@@ -52,7 +53,7 @@ const beginning: readonly Row[] = [
     },
     { ...waits('window'), untilMs: nowMs + 9 },
   ],
-  ['nor in a pause', {}, (one) => (edit(one.controls).paused = true), waits('paused')],
+  ['nor in a pause', {}, (one) => stand(one, 'paused'), waits('paused')],
   [
     'nor after the deadline',
     { deadlineSeconds: 1 },
@@ -167,7 +168,7 @@ const moving: readonly Row[] = [
     {},
     (one) => {
       reports(one, 'n2', asksToCutOver);
-      edit(one.controls).paused = true;
+      stand(one, 'paused');
     },
     waits('paused'),
   ],
@@ -334,7 +335,7 @@ const ending: readonly Row[] = [
     {},
     (one) => {
       reports(one, 'n2');
-      edit(one.controls).abandon = asked;
+      edit(one.controls).abandon = stand(one, 'abandoned');
     },
     { do: 'end', outcome: 'abandoned' },
   ],

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { Recalled } from '../../activities/contract.ts';
 import type { KeptCluster } from '../../schemas/checkpoint/kept-run.ts';
-import { continueDecisions, storedCluster, takeOver } from '../../workflows/cluster/checkpoint.ts';
+import { storedCluster, takeOver } from '../../workflows/cluster/checkpoint.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { ClusterState, rolloutOf } from '../../workflows/cluster/state.ts';
@@ -19,19 +19,29 @@ import {
   type Setup,
 } from './cluster-states.ts';
 import { cluster, edit, nowMs } from './situations.ts';
+import { decisionBy, stand } from './standing.ts';
+import { runHolds } from '../../workflows/shared/decisions.ts';
+import { liftOf } from '../../core/decisions/decision.ts';
 
 const input = rolloutOf(cluster());
 const pinned = { kind: 'snapshot', snapshot: 'digest', cluster: 'kv' } as const;
-const nothing: Recalled = { past: null, kept: null, version: 1, difference: null, fleet: null };
+const nothing: Recalled = {
+  past: null,
+  kept: null,
+  version: 1,
+  difference: null,
+  fleet: null,
+  decisions: [],
+};
 
 function kept(more: Partial<KeptCluster>): Recalled {
   const run = storedCluster(cluster())?.run;
   return { ...nothing, kept: run ? { ...run, ...more } : null };
 }
 
-function resumed(state: ClusterState, recalled: Recalled): string | null {
+function resumed(state: ClusterState, recalled: Recalled): void {
   edit(state.storing).stage = 'reading';
-  return takeOver(state, recalled);
+  takeOver(state, recalled);
 }
 
 function byFleet(state: ClusterState): void {
@@ -62,15 +72,12 @@ describe('a new workflow [OPS-16]', () => {
     expect(state.controls).toMatchObject({ bytesPerSecond: limit, isThrottledAlone });
   });
 
-  test.each([
-    [false, fleetId],
-    [true, null],
-  ])('records a lifted pause of its fleet, unless it starts paused (%s)', (paused, liftedBy) => {
+  test.each([false, true])('takes its fleet’s pause from the store (lifted: %s)', (isLifted) => {
     const state = cluster({}, byFleet);
-    edit(state.controls).paused = paused;
-    const past = { hold: { kind: 'paused', by: fleetId, reason: '' }, endedMs: null };
-    expect(resumed(state, { ...nothing, past: past as Recalled['past'] })).toBe(liftedBy);
-    expect(state.controls.paused).toBe(paused);
+    const pause = decisionBy('paused', fleetId);
+    state.decisions = liftOf(fleetId, isLifted ? [pause.id] : [], asked);
+    resumed(state, { ...nothing, decisions: [pause] });
+    expect(runHolds(state)).toEqual(isLifted ? [] : [pause]);
   });
 
   const grown = { ...input, members: [...input.members, specOf('n4')] };
@@ -117,10 +124,11 @@ describe('a new workflow [OPS-16]', () => {
   test('lifts a pause that has ended from its members, but retries no failure [ROLL-6]', () => {
     const state = cluster({}, (one) => reports(one, 'n2', { waiting: waiting('failed') }));
     reports(state, 'n3', soaks);
-    edit(state).storing = { stage: 'read', version: 1, wasHeld: true };
-    continueDecisions(state);
-    const order = { order: 'resume', by: 'test', liftsOnlyOwn: true };
-    expect(state.orders).toMatchObject([{ to: 'n3', order }]);
+    const pause = stand(state, 'paused');
+    resumed(state, { ...nothing, decisions: liftOf(state.subject, [pause.id], asked) });
+    expect(state.orders).toMatchObject(
+      ['n2', 'n3'].map((to) => ({ to, order: { order: 'decide' } })),
+    );
   });
 
   test('stores nothing before it has read its configuration', () => {

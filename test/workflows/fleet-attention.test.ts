@@ -14,6 +14,7 @@ import { fleetStatus } from '../../workflows/fleet/status.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
 import { continuation, continuedFrom } from './fleet-states.ts';
 import { cluster, edit, report as memberReport } from './situations.ts';
+import { stand } from './standing.ts';
 
 test('a paused cluster is in the headline and in one notification, across runs [OPS-14]', () => {
   let state = fleet({}, (one) => begin(one, 'soaking'));
@@ -31,7 +32,7 @@ test('a paused cluster is in the headline and in one notification, across runs [
 
 test('a paused fleet notifies once for all its clusters [OPS-14]', () => {
   const state = fleet({}, (one) => begin(one, 'soaking', 'soaking'));
-  edit(state.controls).paused = true;
+  stand(state, 'paused');
   for (const n of [0, 1])
     receiveReport(state, report(n, { stage: 'soaking', paused: true }), nowMs);
   for (const n of [0, 1, 2]) noteStalls(state, nowMs + n * lastingMs);
@@ -113,7 +114,7 @@ test.each([
   ['under-way', undefined],
 ] as const)('beside a failed rollback, a cluster that is %s gives the wait %j', (other, reason) => {
   const state = fleet({}, (one) => {
-    edit(one.controls).rollback = { by: 'test', reason: 'a test' };
+    stand(one, 'rolled-back');
     for (const member of begin(one, 'failed', other)) member.rollingBack = true;
   });
   expect(fleetStatus(state, nowMs).waiting?.reason).toBe(reason);

@@ -13,6 +13,7 @@ import type { SentClusterReport } from '../../workflows/messages.ts';
 import { begin, candidate, fleet, nowMs, report, total } from './fleet-rows.ts';
 import { continuation, continuedFrom } from './fleet-states.ts';
 import { edit } from './situations.ts';
+import { stand } from './standing.ts';
 
 const asked = { by: 'test', reason: 'a test' };
 const named = (...positions: number[]) => positions.map((position) => `c${position}`);
@@ -83,8 +84,8 @@ const rows: readonly Row[] = [
     'window',
   ],
   ['which are asked for', nightly, () => {}, { do: 'read-window' }, null],
-  ['nor in a pause [OPS-3]', {}, (one) => (edit(one.controls).paused = true), waits, 'paused'],
-  ['nor after a stop [OPS-3]', {}, (one) => (edit(one.controls).stopped = asked), waits, 'stopped'],
+  ['nor in a pause [OPS-3]', {}, (one) => stand(one, 'paused'), waits, 'paused'],
+  ['nor after a stop [OPS-3]', {}, (one) => stand(one, 'stopped'), waits, 'stopped'],
   [
     'nor when the budget is spent [ROLL-6]',
     { waves: [{ clusters: '100%' }] },
@@ -167,7 +168,7 @@ const rows: readonly Row[] = [
     { concurrency: { clusters: 2 } },
     (one) => {
       begin(one, 'soaked', 'soaked', 'soaked');
-      edit(one.controls).rollback = asked;
+      stand(one, 'rolled-back');
     },
     { do: 'roll-back', clusters: named(2, 1) },
     null,
@@ -177,7 +178,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       for (const member of begin(one, 'soaked', 'soaked')) member.hosts = [];
-      edit(one.controls).rollback = asked;
+      stand(one, 'rolled-back');
     },
     { do: 'read-machines', position: 1 },
     null,
@@ -201,7 +202,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       failed(one).rollingBack = true;
-      edit(one.controls).rollback = asked;
+      stand(one, 'rolled-back');
     },
     { do: 'wait' },
     'failed',
@@ -260,7 +261,7 @@ function loseInRollback(
   { lost, beside }: { lost: number; beside: FleetCluster['standing'][] },
 ): void {
   const [member = fail()] = begin(state, 'under-way', ...beside);
-  edit(state.controls).rollback = asked;
+  stand(state, 'rolled-back');
   loseCluster(state, Object.assign(member, { rollingBack: true, lost }), 'gone');
 }
 

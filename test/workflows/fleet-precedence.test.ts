@@ -1,10 +1,10 @@
 /** Which clusters a fleet takes first. */
 import { expect, test } from 'vitest';
 
-import { failuresOf } from '../../workflows/cluster/stored-members.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
+import { againstBudget } from '../../workflows/fleet/state.ts';
 import { candidate, nowMs } from './fleet-rows.ts';
-import { decision, described, oneWave, type Begun, type Described } from './fleet-states.ts';
+import { described, oneWave, type Begun, type Described } from './fleet-states.ts';
 
 const alone = { ...oneWave, concurrency: { clusters: 1 } };
 const retried: Begun = { standing: 'failed', retry: true };
@@ -20,7 +20,7 @@ test.each<[string, Described, object]>([
   ['lost clusters are found before any begins [OPS-16]', adopted, adoptLost],
   [
     'a cluster that has ended is not asked',
-    { clusters: [{ standing: 'ended', heardMs: -1e9 }], paused: true },
+    { clusters: [{ standing: 'ended', heardMs: -1e9 }], stands: ['paused'] },
     wait,
   ],
   [
@@ -38,7 +38,7 @@ test.each<[string, Described, object]>([
 });
 
 test.each<[string, Described, object]>([
-  ['a lost cluster is found for a rollback', { ...adopted, rollback: decision }, adoptLost],
+  ['a lost cluster is found for a rollback', { ...adopted, stands: ['rolled-back'] }, adoptLost],
   [
     'a failed cluster is retried after the deadline',
     { ...late, clusters: [retried] },
@@ -59,7 +59,7 @@ test.each<[string, Described, object]>([
   ],
   [
     'a cluster’s machines are read before it rolls back',
-    { rollback: decision, clusters: [{ standing: 'soaked', hosts: [] }] },
+    { stands: ['rolled-back'], clusters: [{ standing: 'soaked', hosts: [] }] },
     { do: 'read-machines', position: 0 },
   ],
 ])('%s', (_name, given, action) => {
@@ -78,7 +78,7 @@ test.each([
     }));
     const going = { rollingBack: true, hosts: ['m'] };
     const clusters: Begun[] = [{ standing: 'soaked', hosts }, ...blocked, going];
-    expect(nextAction(described({ total: 102, rollback: decision, clusters }), nowMs)).toEqual(
+    expect(nextAction(described({ total: 102, stands: ['rolled-back'], clusters }), nowMs)).toEqual(
       next,
     );
   },
@@ -86,5 +86,5 @@ test.each([
 
 test('a recovered cluster between its steps does not spend the budget', () => {
   const clusters: Begun[] = [{ standing: 'between-steps', counts: true }];
-  expect(failuresOf(described({ clusters }))).toBe(0);
+  expect(againstBudget(described({ clusters }))).toEqual([]);
 });

@@ -26,7 +26,7 @@ const failed = (reason: string): object => ({
     `c0 failed, and the fleet f begins no further cluster: ${reason}. Fix the cause, then run "quorumshift fleet resume f --lift none".`,
   ],
 });
-const back: Described = { rollback: decision, clusters: [{ rollingBack: true }] };
+const back: Described = { stands: ['rolled-back'], clusters: [{ rollingBack: true }] };
 
 test.each<[string, Described, Said, object]>([
   ['of another rollout is ignored', {}, { rolloutId: 'other', outcome: 'finalized' }, moving],
@@ -51,7 +51,7 @@ test.each<[string, Described, Said, object]>([
   ],
   [
     'of a rollback before its turn ends the cluster',
-    { rollback: decision },
+    { stands: ['rolled-back'] },
     { outcome: 'rolled-back' },
     ended('rolled-back'),
   ],

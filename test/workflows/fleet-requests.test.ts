@@ -4,6 +4,8 @@ import { expect, test } from 'vitest';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import type { FleetRequests } from '../../workflows/fleet/state.ts';
 import { decision, described, ordersOf, unread, waiting, type Described } from './fleet-states.ts';
+import { stand } from './standing.ts';
+import { runHolds } from '../../workflows/shared/decisions.ts';
 
 const operation = { ...decision, operationId: '1' };
 const signed = { signed: { order: 'a signed text' } };
@@ -34,10 +36,10 @@ test.each<[keyof FleetRequests, object, Described, string | null]>([
   [
     'rollback',
     {},
-    { rollback: decision },
+    { stands: ['rolled-back'] },
     'Cannot roll back fleet f: it must not be rolling back, but it is rolling-back',
   ],
-  ['rollback', signed, { rollback: decision }, null],
+  ['rollback', signed, { stands: ['rolled-back'] }, null],
   [
     'abandon',
     {},
@@ -54,24 +56,25 @@ test.each<[keyof FleetRequests, object, Described, string | null]>([
   expect(message).toBe(refusal);
 });
 
-test('a resume that a later pause has overtaken lifts nothing [OPS-3]', () => {
-  const given: Described = { paused: true, pauses: 2, clusters: [{}, { standing: 'failed' }] };
-  const state = described(given);
-  fleetRequests.resume.apply(state, { ...operation, pauses: 1 });
-  expect(state).toEqual(described(given));
-  fleetRequests.resume.apply(state, { ...operation, pauses: 2 });
-  expect(state).toMatchObject({
-    controls: { paused: false },
-    clusters: [{ retry: false }, { retry: true }],
-  });
-  expect(ordersOf(state)).toEqual(['c0 resume']);
+test('a resume that a later pause has overtaken retries nothing, until that is lifted [OPS-3]', () => {
+  const state = described({ clusters: [{}, { standing: 'failed' }] });
+  const [first, later] = [stand(state, 'paused', decision), stand(state, 'paused')];
+  fleetRequests.resume.apply(state, { ...operation, ends: [first.id] });
+  expect(runHolds(state)).toEqual([later]);
+  expect(state.clusters).toMatchObject([{ retry: false }, { retry: false }]);
+  expect(ordersOf(state)).toEqual(['c0 decide', 'c1 decide']);
+  state.orders = [];
+  fleetRequests.resume.apply(state, { ...operation, ends: [later.id] });
+  expect(runHolds(state)).toEqual([]);
+  expect(state.clusters).toMatchObject([{ retry: false }, { retry: true }]);
+  expect(ordersOf(state)).toEqual(['c0 resume', 'c1 decide']);
 });
 
-test('a resume reaches the clusters that are paused, also by a member', () => {
+test('a resume does not reach the clusters that are paused by themselves or by a member', () => {
   const clusters = [{ said: { waiting: waiting('paused') } }, { said: { paused: true } }, {}];
   const state = described({ clusters });
   fleetRequests.resume.apply(state, operation);
-  expect(ordersOf(state)).toEqual(['c0 resume', 'c1 resume']);
+  expect(ordersOf(state)).toEqual([]);
 });
 
 test.each([true, false])(
@@ -93,7 +96,11 @@ test.each([
 });
 
 test('a repeated signed rollback does not pause the cluster that is rolling back', () => {
-  const given: Described = { ...signed, rollback: decision, clusters: [{ rollingBack: true }] };
+  const given: Described = {
+    ...signed,
+    stands: ['rolled-back'],
+    clusters: [{ rollingBack: true }],
+  };
   const state = described(given);
   fleetRequests.rollback.apply(state, { ...operation, by: 'bob' });
   expect(state).toEqual(described(given));

@@ -89,7 +89,7 @@ test.each<[string, Described, [string, string, string] | null]>([
 
 test('a wait keeps its start only while its kind stays the same', () => {
   const shown = (kind: 'paused' | 'soak'): number | undefined =>
-    waitingOf(described({ paused: true, waiting: waiting(kind) }), nowMs + 1)?.sinceMs;
+    waitingOf(described({ stands: ['paused'], waiting: waiting(kind) }), nowMs + 1)?.sinceMs;
   expect([shown('paused'), shown('soak')]).toEqual([nowMs, nowMs + 1]);
 });
 
@@ -146,7 +146,7 @@ test.each<[string, Described, boolean]>([
 const blocked: Begun = { standing: 'foreign', reason: 'it is taken', stall: { sinceMs: 0 } };
 
 test('a pause restarts the time after which a cluster of another rollout is skipped [ROLL-7]', () => {
-  const state = described({ policy: replacesCanary, clusters: [blocked], paused: true });
+  const state = described({ policy: replacesCanary, clusters: [blocked], stands: ['paused'] });
   noteStalls(state, nowMs);
   expect(state.clusters[0]?.stall).toBeUndefined();
 });

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import { continueDecisions } from '../../workflows/cluster/checkpoint.ts';
+import { takeDecisions } from '../../workflows/cluster/decisions.ts';
+import { runHolds } from '../../workflows/shared/decisions.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
-import { holdRepeatedStarts } from '../../workflows/cluster/orders.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
@@ -38,6 +38,7 @@ import {
   view,
   withFields,
 } from './situations.ts';
+import { decisionBy, stand } from './standing.ts';
 
 const by = 'test';
 const asked = { by, reason: 'a test' };
@@ -67,7 +68,7 @@ describe('a replica', () => {
   test('whose rollout is gone is not stopped because an operator ended a pause', () => {
     const state = owned('stop');
     Object.assign(state.rollout, { coordinator: 'cluster/kv', isMember: true, isGone: true });
-    edit(state.controls).paused = true;
+    stand(state, 'paused');
     state.waiting = { kind: 'paused', reason: 'an operator paused it', remedy: '', sinceMs: nowMs };
     applyRequest(state, replicaRequests, { name: 'resume', given: { by, operationId: 'o1' } });
     expect(nextOfReplica(state, nowMs)).toMatchObject({
@@ -86,7 +87,7 @@ describe('a replica', () => {
 
   test('that is paused has its machine queried only if no fence keeps the node down', () => {
     const asks = (phase: Phase): unknown =>
-      replicaAccount(withFields(owned(phase), { paused: true })).ask;
+      replicaAccount(withFields(owned(phase), { stands: ['paused'] })).ask;
     expect([asks('copy'), asks('start'), asks('soak')]).toEqual([undefined, 'm1', undefined]);
   });
 
@@ -96,13 +97,13 @@ describe('a replica', () => {
       const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
       const control = { paused: true, bytesPerSecond: null, holds };
       afterOwn(state, { view: view('copy'), control }, nowMs);
-      expect([state.controls.paused, state.controls.holds ?? []]).toEqual([true, holds]);
+      expect(runHolds(state)).toMatchObject([holds[0] ?? { by: 'an operator' }]);
     },
   );
 
   test('that has ended reports its outcome, even if an abandon was requested meanwhile', () => {
     const state = owned('ended');
-    edit(state.decided).abandon = asked;
+    edit(state.decided).abandon = stand(state, 'abandoned');
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'end', outcome: 'finalized' });
   });
 });
@@ -230,7 +231,7 @@ test('a fleet that is resumed ends no pause of a rollout that is not its own', (
   const state = new FleetState(request, nowMs);
   const given = { position: 0, cluster: 'c0', begun: 1, hosts: ['m0'] };
   state.clusters = [Object.assign(new FleetCluster(given, nowMs), { standing: 'foreign' })];
-  edit(state.controls).paused = true;
+  stand(state, 'paused');
   applyRequest(state, fleetRequests, { name: 'resume', given: { by, operationId: 'o1' } });
   expect(state.orders).toEqual([]);
 });
@@ -250,16 +251,9 @@ test('the lock of a group answers a repeated request with the reason for its wai
   expect(nextOfGroup(state, nowMs)).toMatchObject({ do: 'answer', reason });
 });
 
-test('a stored pause is sent to a member that begins to repeat its start [AVAIL-3]', () => {
+test('a stored pause is sent to a soaking member, which may repeat its start [AVAIL-3]', () => {
   const state = cluster();
-  const storing = { stage: 'stored', version: 1, wasHeld: true };
-  Object.assign(state, { storing });
-  edit(state.controls).paused = true;
-  const member = memberNamed(state, 'n2');
-  Object.assign(member ?? {}, { migrationId: 'r-s1', stage: 'soaking' });
-  continueDecisions(state);
-  expect(state.orders).toEqual([]);
-  Object.assign(member?.details ?? {}, { outage: { repeatsStart: true } });
-  holdRepeatedStarts(state, 'ann');
-  expect(state.orders).toEqual([{ to: 'n2', order: { order: 'pause', by: 'ann' } }]);
+  Object.assign(memberNamed(state, 'n2') ?? {}, { migrationId: 'r-s1', stage: 'soaking' });
+  takeDecisions(state, [decisionBy('paused', state.subject)]);
+  expect(state.orders).toMatchObject([{ to: 'n2', order: { order: 'decide' } }]);
 });

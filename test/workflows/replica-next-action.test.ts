@@ -6,6 +6,7 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import { nextAction } from '../../workflows/replica/next-action.ts';
 import { ReplicaState, never, type GroupLock } from '../../workflows/replica/state.ts';
 import { edit, migration, proof, view } from './situations.ts';
+import { stand } from './standing.ts';
 
 const startMs = 1_000_000;
 const rollout = 'cluster/kv';
@@ -203,14 +204,14 @@ const moving: readonly Row[] = [
   ['each phase is a step', { more: owned('copy') }, { do: 'step', phase: 'copy' }],
   [
     'a pause holds it',
-    { more: owned('copy', (one) => (edit(one.controls).paused = true)) },
+    { more: owned('copy', (one) => stand(one, 'paused')) },
     waits('paused', { waiting: { kind: 'paused', reason: expect.any(String), remedy: 'resume' } }),
   ],
   [
     'a rollback is decided, also in a pause',
     {
       more: owned('copy', (one) => {
-        edit(one.controls).paused = true;
+        stand(one, 'paused');
         edit(one.decided).rollback = asked;
       }),
     },
@@ -309,7 +310,7 @@ const moving: readonly Row[] = [
     {
       more: owned('copy', (one) => {
         edit(one.trouble).problem = { kind: 'failed', reason: '', remedy: '' };
-        edit(one.decided).abandon = asked;
+        edit(one.decided).abandon = stand(one, 'abandoned');
       }),
     },
     { do: 'end', outcome: 'abandoned' },

@@ -29,6 +29,8 @@ import {
   view,
   withFields,
 } from './situations.ts';
+import { holdOf, liftOf } from '../../core/decisions/decision.ts';
+import { isPaused } from '../../workflows/replica/decisions.ts';
 
 const asked = { operationId: '1', by: 'ann', reason: 'a test' };
 const failure = { kind: 'failed', reason: 'it failed', remedy: 'repair it' } as const;
@@ -122,16 +124,18 @@ describe('taking the replica', () => {
     },
   );
 
-  test.for([
-    [{}, true],
-    [{ hasLifted: true }, false],
-  ] as const)('with %j restores the machine’s pause: %s [OPS-16]', ([more, isPaused]) => {
-    const state = at(null, { isKnown: { pause: true, limit: false }, ...more });
-    const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
-    const control = { paused: true, bytesPerSecond: 7, holds };
-    afterOwn(state, { view: view('copy'), control }, nowMs);
-    expect(state.controls).toMatchObject({ paused: isPaused, bytesPerSecond: 7 });
-  });
+  test.for([false, true])(
+    'restores the machine’s pause unless it is lifted (%s) [OPS-16]',
+    (isLifted) => {
+      const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
+      const state = at(null);
+      const { id } = holdOf(holds[0], state.subject);
+      state.decisions = liftOf(state.subject, isLifted ? [id] : [], { by: 'ann' });
+      const control = { paused: true, bytesPerSecond: 7, holds };
+      afterOwn(state, { view: view('copy'), control }, nowMs);
+      expect([isPaused(state), state.controls.bytesPerSecond]).toEqual([!isLifted, 7]);
+    },
+  );
 
   test.for([
     [view('soak'), {}, expect.stringContaining('adopted')],

@@ -1,11 +1,14 @@
 /** What the tests of decisions begin from: a cluster of three, and what others tell a workflow. */
 import type { BindingView } from '../../activities/contract.ts';
+import type { StandingKind } from '../../core/decisions/decision.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 import { clusterRolloutSchema } from '../../schemas/cluster-rollout.ts';
 import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
 import { ClusterState, progressOf } from '../../workflows/cluster/state.ts';
 import type { LeaseRequest, MemberReport } from '../../workflows/messages.ts';
+import type { Deciding } from '../../workflows/shared/decisions.ts';
+import { stand } from './standing.ts';
 
 export const nowMs = 10_000_000;
 export const names = ['n1', 'n2', 'n3'];
@@ -135,11 +138,18 @@ type Together<Parts> = (Parts extends unknown ? (part: Parts) => void : never) e
   : never;
 
 /** The fields of a migration's or a fleet's state, together with those of its parts. */
-export type Fields<State> = Partial<State & Together<State[Owners & keyof State]>>;
+export type Fields<State> = Partial<State & Together<State[Owners & keyof State]>> & {
+  /** The kinds of the decisions that stand about the run itself. */
+  readonly stands?: readonly StandingKind[];
+};
 
 /** Sets each field in the part of the state that has it. */
-export function withFields<State extends object>(state: State, fields: Fields<State>): State {
-  const { controls, decided, trouble, steps, queue, waves, tally } = state as Record<
+export function withFields<State extends Deciding>(
+  state: State,
+  { stands = [], ...fields }: Fields<State>,
+): State {
+  for (const kind of stands) stand(state, kind);
+  const { controls, decided, trouble, steps, queue, waves, tally } = state as object as Record<
     Owners,
     object
   >;

@@ -77,9 +77,9 @@ describe('the view of a migration', () => {
   test.each<readonly [ReplicaState, string, string, string | null]>([
     [at('stop', { view: null }), 'preflight', 'pause throttle abandon', null],
     [at('copy'), 'running', usual, null],
-    [at('copy', { paused: true }), 'pausing', held, 'resume kv/n1 --lift none'],
+    [at('copy', { stands: ['paused'] }), 'pausing', held, 'resume kv/n1 --lift none'],
     [
-      at('swap', { paused: true, ...waits('paused') }),
+      at('swap', { stands: ['paused'], ...waits('paused') }),
       'waiting-paused',
       held,
       'resume kv/n1 --lift none',
@@ -112,7 +112,9 @@ describe('the view of a migration', () => {
   });
 
   test('of a paused copy is headed as paused, and predicts no end', () => {
-    const shown = seen(at('copy', { paused: true }), { progress: { ...copying, paused: true } });
+    const shown = seen(at('copy', { stands: ['paused'] }), {
+      progress: { ...copying, paused: true },
+    });
     expect(shown).toMatchObject({
       headline: { text: 'The node is down: paused' },
       progress: { leftMs: null },
@@ -219,7 +221,7 @@ test.each([
 });
 
 test('a paused migration says that its rollback waits', () => {
-  const state = at('soak', { paused: true, rollback: asked, ...waits('paused') });
+  const state = at('soak', { stands: ['paused'], rollback: asked, ...waits('paused') });
   expect(seen(state).waiting?.reason).toContain('nothing moves until you resume');
 });
 

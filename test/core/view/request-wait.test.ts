@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 
 import { ownSituation } from '../../../core/situation/situation.ts';
 import { whyRequestWaits, type HeldRun } from '../../../core/view/request-wait.ts';
+import { decisionBy } from '../../workflows/standing.ts';
 
 const author = { by: 'ann', reason: '' };
 const freeze = {
@@ -30,7 +31,7 @@ test.for([
 ] as const)(
   'the request %s %s under the hold "%s" has this reason to wait: %s [OPS-25]',
   ([kind, request, hold, why]) => {
-    const holds = hold === 'paused' || hold === 'stopped' ? [{ kind: hold, ...author }] : [];
+    const holds = hold === 'paused' || hold === 'stopped' ? [decisionBy(hold, subjects[kind])] : [];
     const run = {
       summary: { waiting: null, mode: 'stopped' },
       situation: ownSituation([{ subject: subjects[kind], holds }]),

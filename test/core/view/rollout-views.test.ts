@@ -153,13 +153,13 @@ describe('the view of a fleet', () => {
     return fleetStatus(state, nowMs);
   }
 
-  test.for([{ stopped: asked }, { paused: true }])(
+  test.for(['stopped', 'paused'] as const)(
     'that is held (%#) says that its rollback waits',
     (held) => {
       const viewWith = (changes: Fields<FleetState>) =>
         fleetView({ run: 'running', status: statusAfter([...second, set(changes)]) });
-      expect(viewWith(held).waiting?.reason).not.toContain('rollback');
-      expect(viewWith({ ...held, rollback: asked })).toMatchObject({
+      expect(viewWith({ stands: [held] }).waiting?.reason).not.toContain('rollback');
+      expect(viewWith({ stands: [held, 'rolled-back'] })).toMatchObject({
         waiting: { reason: expect.stringContaining('nothing moves until you resume') },
         next: 'quorumshift fleet resume f --lift none',
       });
@@ -177,14 +177,14 @@ describe('the view of a fleet', () => {
     ],
     [
       'waiting-paused',
-      [...second, set({ paused: true }), canaryPauses],
+      [...second, set({ stands: ['paused'] }), canaryPauses],
       'soaking *waiting-paused',
       '1 soaking, 1 in progress, 1 not started',
       'resume',
     ],
     [
       'waiting-stopped',
-      [...second, set({ stopped: asked }), canaryPauses],
+      [...second, set({ stands: ['stopped'] }), canaryPauses],
       'soaking *stopped',
       '1 soaking, 1 in progress, 1 not started',
       'resume',
@@ -198,14 +198,19 @@ describe('the view of a fleet', () => {
     ],
     [
       'rolling-back',
-      [begin(0, 'under-way'), set({ rollback: asked })],
+      [begin(0, 'under-way'), set({ stands: ['rolled-back'] })],
       '*rolling-back pending',
       '1 in progress, 2 not started',
       null,
     ],
     [
       'rolled-back',
-      [...second, set({ rollback: asked }), end('rolled-back'), set({ outcome: 'rolled-back' })],
+      [
+        ...second,
+        set({ stands: ['rolled-back'] }),
+        end('rolled-back'),
+        set({ outcome: 'rolled-back' }),
+      ],
       'rolled-back rolled-back',
       '2 rolled back, 1 not started',
       null,
@@ -287,7 +292,7 @@ describe('the view of a fleet', () => {
   });
 
   test('that rolls back offers neither approve nor finalize', () => {
-    const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
+    const status = statusAfter([begin(0, 'soaked'), set({ stands: ['rolled-back'] })]);
     expect(fleetView({ run: 'running', status }).actions).toEqual([
       'pause',
       'stop',

@@ -1,0 +1,30 @@
+/** Builds decisions, and puts them into a workflow's ledger. */
+import {
+  decisionOf,
+  type Authored,
+  type Decision,
+  type DecisionKind,
+} from '../../core/decisions/decision.ts';
+import { merged } from '../../core/decisions/ledger.ts';
+import type { Deciding } from '../../workflows/shared/decisions.ts';
+
+/** It has no time, unless the author has one. */
+export function decisionBy<Kind extends DecisionKind>(
+  kind: Kind,
+  subject: string,
+  author: Authored = { by: 'test', reason: 'a test' },
+): Decision<Kind> {
+  const { id } = decisionOf(kind, subject, { ...author, operationId: author.by });
+  return { id, kind, subject, ...author };
+}
+
+/** Makes a decision about the run itself stand, without the orders that a request would send. */
+export function stand<Kind extends DecisionKind>(
+  state: Deciding,
+  kind: Kind,
+  author?: Authored,
+): Decision<Kind> {
+  const decision = decisionBy(kind, state.subject, author);
+  state.decisions = merged(state.decisions, [decision]);
+  return decision;
+}
