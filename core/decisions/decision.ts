@@ -24,18 +24,25 @@ export interface Authored {
   readonly atMs?: number;
 }
 
-export interface Decision<Kind extends DecisionKind = DecisionKind> extends Authored {
+export type Decision<Kind extends DecisionKind = DecisionKind> = Recorded<Kind> &
+  (DecisionKind extends Kind ? Details : unknown);
+
+export interface Recorded<Kind extends DecisionKind> extends Authored {
   /** The name by which a request ends the decision. It is no secret. */
   readonly id: string;
   readonly kind: Kind;
   /** The workflow id of the run that the decision is about. */
   readonly subject: string;
+  /** It was read from a copy without ids, so the original replaces it. */
+  readonly isProvisional?: true;
+}
+
+/** The fields of the kinds that do not stand. */
+interface Details {
   /** The ids of the decisions that this one ends, for its subject and the parts of that. */
   readonly ends?: readonly string[];
   /** The gate that it passes (ROLL-10). */
   readonly gate?: string;
-  /** It was read from a copy without ids, so the original replaces it. */
-  readonly isProvisional?: true;
 }
 
 /** A pause or an emergency stop. */
@@ -66,7 +73,7 @@ export function decisionOf<Kind extends DecisionKind>(
   kind: Kind,
   subject: string,
   given: DecisionRequest,
-): Decision<Kind> {
+): Recorded<Kind> {
   const id = shortHash([kind, subject, given.operationId]);
   return { id, kind, subject, ...authored(given, given.atMs ?? Date.now()) };
 }
@@ -86,7 +93,7 @@ export function earlierDecision<Kind extends DecisionKind>(
   kind: Kind,
   subject: string,
   { by, reason, atMs }: Authored,
-): Decision<Kind> {
+): Recorded<Kind> {
   const id = shortHash([kind, by, reason, atMs]);
   return { id, kind, subject, by, reason, ...(atMs !== undefined && { atMs }) };
 }

@@ -2,7 +2,7 @@
 import {
   decisionOf,
   type Authored,
-  type Decision,
+  type Recorded,
   type DecisionKind,
 } from '../../core/decisions/decision.ts';
 import { merged } from '../../core/decisions/ledger.ts';
@@ -13,7 +13,7 @@ export function decisionBy<Kind extends DecisionKind>(
   kind: Kind,
   subject: string,
   author: Authored = { by: 'test', reason: 'a test' },
-): Decision<Kind> {
+): Recorded<Kind> {
   const { id } = decisionOf(kind, subject, { ...author, operationId: author.by });
   return { id, kind, subject, ...author };
 }
@@ -23,7 +23,7 @@ export function stand<Kind extends DecisionKind>(
   state: Deciding,
   kind: Kind,
   author?: Authored,
-): Decision<Kind> {
+): Recorded<Kind> {
   const decision = decisionBy(kind, state.subject, author);
   state.decisions = merged(state.decisions, [decision]);
   return decision;
