@@ -45,6 +45,7 @@ import {
   recordSchedule,
   runsOf,
 } from './support/recorded-fleets.ts';
+import { resumeAsAdvised } from './support/advised-resume.ts';
 
 const histories = resolve('test/histories');
 const advice =
@@ -118,6 +119,8 @@ async function recordCluster(environment: ClusterEnvironment): Promise<void> {
   await client.pause('kv');
   await client.approve('kv');
   await client.resume('kv');
+  await environment.until('its pause is lifted', ({ paused }) => !paused);
+  await resumeAsAdvised(client, 'kv');
   await environment.outcome();
   // It ends by itself, once nobody has asked for a while.
   const lease = environment.temporal.workflow.getHandle(clusterRuns['group-lease']);

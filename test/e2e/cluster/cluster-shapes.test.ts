@@ -10,7 +10,7 @@ import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, statusOf } from '../support/migration-environment.ts';
-import { undoAbandon } from '../support/undo-abandon.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { begun, ended, resultsOf } from './cluster-journals.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     const before = acknowledged().length;
     await kv.until('the mixed cluster commits', async () => acknowledged().length > before + 20);
 
-    expect(await undoAbandon(client, 'kv')).toMatchObject({ fresh: true });
+    expect(await resumeAsAdvised(client, 'kv')).toMatchObject({ fresh: true });
     expect(await environment.outcome()).toBe('finalized');
     const status = await statusOf(client, 'kv');
     expect(status.members.every(({ member }) => isBinary(status, member))).toBe(true);

@@ -11,7 +11,7 @@ import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { statusOf } from '../support/eventually.ts';
-import { undoAbandon } from '../support/undo-abandon.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
@@ -201,11 +201,10 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       await environment.until('it soaks', stage(first, 'soaking'));
       await client.abandon('kv', 'another day');
       expect((await client.result('kv')).members[first]).toBe('soaking');
-      await undoAbandon(client, 'kv');
-      // Its migration stays as its operators left it until they say otherwise.
+      await resumeAsAdvised(client, 'kv');
       const stands = await environment.until(
-        'it stands',
-        (status) => memberOf(status, first)?.report?.waiting?.kind === 'paused',
+        'its member is found, and the pause stands',
+        (status) => status.paused && stage(first, 'soaking')(status),
       );
       expect(stands.actions).toContain('resume');
       await client.resume('kv');
@@ -323,7 +322,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       await expect(client.start({ ...rollout, requestedBy: 'another' })).rejects.toThrow(
         /test abandoned it: another day.*cluster resume kv --lift \w{8}/,
       );
-      expect(await undoAbandon(client, 'kv')).toMatchObject({ fresh: true });
+      expect(await resumeAsAdvised(client, 'kv')).toMatchObject({ fresh: true });
       await environment.until(
         'the members are found, and the pause is recalled',
         (status) => status.paused && stage(second, 'soaking')(status),

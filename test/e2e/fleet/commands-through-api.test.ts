@@ -13,6 +13,7 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { printedLift } from '../support/advised-resume.ts';
 
 const long = { timeout: timeLimits.journey };
 
@@ -147,7 +148,8 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
         t: 'accepted',
         fresh: true,
       });
-      const allowing = ['cluster', 'resume', 'a', '--allow', 'missing-file'];
+      const lift = printedLift((await as('view', 'cluster', 'status', 'a')).text);
+      const allowing = [...lift, '--allow', 'missing-file'];
       expect((await as('operate', ...allowing)).stderr).toContain('error [auth.role]');
       await json('approve', ...allowing);
       expect((await as('operate', 'cluster', 'approve', 'a')).code).toBe(3);
@@ -210,7 +212,8 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const watched = as('view', 'fleet', 'status', '-w', 'f');
       await json('approve', 'fleet', 'rollback', 'f', '--reason', 'another day');
       // What was stopped takes no step before it is resumed.
-      await json('approve', 'fleet', 'resume', 'f', '--allow', 'missing-file');
+      const lift = printedLift((await as('view', 'fleet', 'status', 'f')).text);
+      await json('approve', ...lift, '--allow', 'missing-file');
       expect(await environment.outcome('f')).toBe('rolled-back');
       expect(await watched).toMatchObject({
         code: exitCodes.rolledBack,

@@ -13,7 +13,9 @@ import { promisify } from 'node:util';
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../../client/temporal/migration-client.ts';
+import { storeDecisions } from '../../../control/runs/stored-decisions.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
+import { decisionOf } from '../../../core/decisions/decision.ts';
 import { clusterWorkflowId, rolloutIdOf, type ReplicaName } from '../../../core/ids.ts';
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
@@ -140,8 +142,8 @@ export class FleetEnvironment extends ProductEnvironment {
   async #storePause(cluster: string, rolloutId: string): Promise<void> {
     const store = await openControlStore({ controlDir: this.controlDir });
     const subject = clusterWorkflowId(cluster);
-    const id = `${subject}/${rolloutId}/pause/unsent`;
-    await store.audit.append({ id, subject, action: 'pause', by: 'test', reason: '', digests: [] });
+    const pause = decisionOf('paused', subject, { by: 'test', operationId: 'unsent' });
+    await storeDecisions(store, { subject, id: rolloutId }, [pause]);
     await store.close();
   }
 

@@ -9,6 +9,7 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 /** Of a loaded machine; alone it takes a minute. */
 const long = { timeout: timeLimits.journey };
@@ -243,7 +244,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       await expect(client.skip('more', one)).rejects.toMatchObject({
         code: 'rollout.illegal-action',
       });
-      await client.resume('more');
+      await resumeAsAdvised(client, 'more');
       for (const cluster of [one, two]) {
         await asks(cluster);
         await environment.clusters.approve(cluster);

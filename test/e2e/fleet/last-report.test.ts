@@ -7,6 +7,7 @@ import { memberReportSignal, type MemberStatus } from '../../../workflows/messag
 import { missing } from '../../setup/toolchain.ts';
 import { given, withClusters } from '../../soak/fleet/steered-clusters.ts';
 import { eventually } from '../support/eventually.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
 
@@ -32,6 +33,7 @@ test.skipIf(missing('temporal'))(
 
       await client.start(rollout);
       await run.signal(memberReportSignal, report);
+      await resumeAsAdvised(client, cluster);
       const again = await untilOne('its second try', ({ migrationId }) => migrationId === 'r-s2');
       expect(again.member).toBe(member);
     }),

@@ -8,6 +8,7 @@ import { missing } from '../../setup/toolchain.ts';
 import type { SimulatedFleet } from '../../soak/fleet/simulated-fleet.ts';
 import { eventually, statusOf } from '../support/eventually.ts';
 import { batchesOf, callsOf, haveMoved, rollOut, until } from './small-fleet.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 /** Without eager activities every batch passes the task queue, where a test can take it. */
 const two = {
@@ -24,7 +25,8 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     const lost = temporal.workflow.getHandle(clusterWorkflowId('a'));
     await takeBatch(fleet);
 
-    await client.resume('f');
+    // The batch may be that of a resume, after which no stop stands.
+    if ((await statusOf(client, 'f')).heldBy) await resumeAsAdvised(client, 'f');
     await until(fleet, ({ stage }) => stage !== 'stopped');
     await lost.terminate();
 
@@ -84,7 +86,7 @@ async function takeBatch({ client, temporal }: SimulatedFleet): Promise<Uint8Arr
   };
   const steer = async () => {
     for (let isStop = true; token.length === 0; isStop = !isStop) {
-      await (isStop ? client.stop('f', 'a drill') : client.resume('f'));
+      await (isStop ? client.stop('f', 'a drill') : resumeAsAdvised(client, 'f'));
       const hasArrived = isStop ? arePaused : goOn;
       await eventually('the order is sent or taken', async () => {
         return hasArrived(await statusOf(client, 'f')) || token.length > 0;

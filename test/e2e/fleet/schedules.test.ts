@@ -10,6 +10,7 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 const long = { timeout: timeLimits.journey };
 
@@ -81,7 +82,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
         return seen?.skipped === 1;
       });
       await environment.changeViews('b', { changePending: false });
-      await client.resume('two');
+      await resumeAsAdvised(client, 'two');
       expect(await environment.outcome('two')).toBe('finalized');
       await schedules.pause('often', 'a freeze');
       const paused = await environment.cli('schedule', 'show', 'often');

@@ -12,6 +12,7 @@ import { releases } from '../../setup/earlier-release.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { tried, UpgradedSite, waitsFor } from './upgraded-site.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 /** The earlier release may have to be built first. */
 const long = { timeout: timeLimits.longJourney };
@@ -182,12 +183,15 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const { fleet, clusters, migrations, fleets } = site;
     await clusters.finalize('soaking');
     await clusters.approve('unapproved');
-    for (const cluster of ['paused', 'failed', 'undone']) await clusters.resume(cluster);
+    await resumeAsAdvised(clusters, 'paused');
+    await resumeAsAdvised(migrations, { cluster: 'paused', member: 'n2' });
+    await clusters.resume('failed');
+    await resumeAsAdvised(clusters, 'undone');
     await migrations.resume({ cluster: 'single', member: 'n2' });
     const { view } = await site.untilMigration('locked/n2', waitsFor('approval'));
     const proof = view?.proof ?? { digest: '', generation: 0 };
     await migrations.approve({ cluster: 'locked', member: 'n2' }, proof);
-    await fleets.resume('f');
+    await resumeAsAdvised(fleets, 'f');
     await site.untilFleet('f', waitsFor('wave-approval'));
     await fleets.approve('f');
     await fleets.finalize('g');

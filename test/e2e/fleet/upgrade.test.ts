@@ -18,6 +18,7 @@ import { eventually } from '../support/eventually.ts';
 import { storeless } from './fleet-environment.ts';
 import { tried, UpgradedSite, waitsFor } from './upgraded-site.ts';
 import { WritingCluster } from './writing-cluster.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 /** The earlier release may have to be built first. */
 const long = { timeout: timeLimits.longJourney };
@@ -90,7 +91,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
 
   test('the fleet ends after its resume, and nobody was alarmed', long, async () => {
     if (!isPrevious) await site.upgrade(site.fleet.machines);
-    await site.fleets.resume('g');
+    await resumeAsAdvised(site.fleets, 'g');
     await site.fleets.finalize('g');
     expect(await site.fleets.result('g')).toMatchObject({ outcome: 'finalized' });
     const notices = (await site.fleet.notices()).join('\n');

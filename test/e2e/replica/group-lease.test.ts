@@ -6,6 +6,7 @@ import { isLong } from '../../setup/long.ts';
 import { sharedTemporal } from '../../setup/shared-temporal.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
+import { advisedForm } from '../support/advised-resume.ts';
 
 let groups = 0;
 
@@ -153,7 +154,11 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     await waits(second.replica, 'lease');
     expect(await holders(group)).toEqual(['a']);
     await client.abandon(second.replica, 'test');
-    await client.resumeFromRecord(first.replica);
+    await expect(client.resumeFromRecord(first.replica)).rejects.toMatchObject({
+      code: 'run.abandoned',
+    });
+    const { lift } = await advisedForm(client, first.replica);
+    await client.resumeFromRecord(first.replica, { lift });
     await waits(first.replica, 'approval');
     await client.rollback(first.replica, 'test');
     await client.result(first.replica);

@@ -17,6 +17,7 @@ import { sharedTemporal, type SharedTemporal } from '../../setup/shared-temporal
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
 import { treeBytes } from '../support/tree-bytes.ts';
+import { printedLift } from '../support/advised-resume.ts';
 
 const mebibyte = 1024 * 1024;
 
@@ -301,8 +302,17 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(terminated).toMatch(/^waiting +interrupted.*\n.*\nyou may +resume, pause$/m);
     expect(terminated).not.toContain('rollback would');
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
-    await waiting('approval');
-    await client.rollback(replica, 'test');
+    for (const request of ['resume', 'rollback']) {
+      await waiting('approval');
+      await client.abandon(replica, 'again');
+      expect(await environment.outcome()).toMatchObject({ outcome: 'abandoned' });
+      const fromRecord = [request, ...resume.slice(1)];
+      const refused = await cli(fromRecord, env);
+      expect(refused).toMatchObject({ code: 10, stderr: expect.stringContaining('again') });
+      const lifting = printedLift(refused.stderr);
+      expect(lifting.slice(0, 3)).toEqual(fromRecord);
+      expect(await cli(lifting, env)).toMatchObject({ code: 0 });
+    }
     expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
     expect((await cli(status, env)).stdout.toString()).not.toContain('not finished');
   });

@@ -3,12 +3,15 @@ import { randomUUID } from 'node:crypto';
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { storeDecisions } from '../../../control/runs/stored-decisions.ts';
+import { decisionOf, liftOf } from '../../../core/decisions/decision.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { TwoTeams, type Caller } from '../../api/two-teams.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { TestBrowser } from '../../web/browser.ts';
 import { eventually } from '../support/eventually.ts';
+import { printedLift } from '../support/advised-resume.ts';
 
 describe.skipIf(missing('temporal'))(
   'interrupted runs [OPS-16]',
@@ -126,7 +129,7 @@ describe.skipIf(missing('temporal'))(
         await said(await teams.token('approve', { team: 'b' }), 'cluster resume billing'),
       ).toMatch(/^3 .*limited/s);
       expect(await said(undefined, 'cluster resume billing')).toMatch(
-        /^0 continued fleet f.*still stopped/s,
+        /^8 continued fleet f.*still stopped/s,
       );
       expect(await said(operator, 'fleet resume f --if-interrupted')).toMatch(
         /^0 changed nothing.*still stopped/s,
@@ -137,7 +140,9 @@ describe.skipIf(missing('temporal'))(
       );
       await fleet.untilReplica(single, 'its pause', ({ heldBy }) => heldBy?.reason === 'later');
 
-      expect(await said(team, 'cluster resume orders')).toMatch(/^0 accepted/);
+      const held = await said(team, 'cluster resume orders');
+      expect(held).toMatch(/^8 accepted\nstill paused: .*incident/);
+      expect(await said(team, printedLift(held).join(' '))).toMatch(/^0 accepted\nlifted/);
       await waits('orders', 'soak');
       await fleet.until('f', 'it is stopped', ({ stage }) => stage === 'stopped');
       expect(await post(operator, 'fleets/f/resume', { lift: [] })).toMatch(
@@ -160,11 +165,13 @@ describe.skipIf(missing('temporal'))(
       expect(await post(operator, 'clusters/billing/resume')).toMatch(/^403 .*abandoned/);
       const refusal = /^403 Cannot continue cluster orders, because it was abandoned/;
       // A workflow records its abandon before it ends, and a start would wait for that end.
-      const recorded = { subject: 'cluster/orders', id: 'cluster/orders/own/abandon', digests: [] };
-      await teams.store.audit.append({ ...recorded, action: 'abandon', by: 'ann', reason: '' });
+      const run = { subject: 'cluster/orders', id: 'own' };
+      const recorded = decisionOf('abandoned', run.subject, { by: 'ann', operationId: 'early' });
+      await storeDecisions(teams.store, run, [recorded]);
       expect(
         await post(operator, 'clusters', { cluster: 'orders', rolloutId: 'own', policy }),
       ).toMatch(refusal);
+      await storeDecisions(teams.store, run, liftOf(run.subject, [recorded.id], recorded));
       await post(approver, 'clusters/orders/abandon', { reason: 'enough' });
       await fleet.clusters.result('orders');
       expect(await post(operator, 'clusters/orders/resume')).toMatch(refusal);

@@ -16,6 +16,7 @@ import { missing } from '../../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
 import { runCli } from '../support/run-cli.ts';
 import { configure } from './signing-fleet.ts';
+import { printedLift } from '../support/advised-resume.ts';
 
 describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => {
   let server: TemporalServer;
@@ -156,7 +157,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     ];
     expect(await runCli(machine, recover)).toMatchObject({ code: 0 });
     const recovered = await store.read();
-    await runCli(machine, ['resume', 'vm/n1', '--from-record']);
+    await undoAbandonFromRecord('vm/n1');
     await until(replica, 'went back in time');
     expect(await store.read()).toEqual(recovered);
     await signing.allow(replica, ['reverted-machine']);
@@ -187,12 +188,15 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     await until(replica, 'needs approval');
     await machine.client.abandon(replica, 'a test');
     await outcomeOf(replica);
-    expect(await runCli(machine, ['resume', 'here/n1', '--from-record'])).toMatchObject({
-      code: 0,
-    });
+    await undoAbandonFromRecord('here/n1');
     const { view } = await until(replica, 'needs approval');
     await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
     expect(await outcomeOf(replica)).toBe('finalized');
     expect(await machine.digest(target)).toMatchObject({ root });
   });
+
+  async function undoAbandonFromRecord(name: string): Promise<void> {
+    const { stderr } = await runCli(machine, ['resume', name, '--from-record']);
+    expect(await runCli(machine, printedLift(stderr))).toMatchObject({ code: 0 });
+  }
 });

@@ -15,6 +15,7 @@ import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { lostMachine, returningMachine } from '../fleet/lost-machine.ts';
 import { lostRollback } from '../fleet/lost-rollback.ts';
 import { eventually } from './migration-environment.ts';
+import { resumeAsAdvised } from './advised-resume.ts';
 
 /** A fleet whose canary fails and is mended, and whose waves are approved. */
 const fleetRuns = {
@@ -37,7 +38,7 @@ async function recordFleet(environment: FleetEnvironment): Promise<void> {
   await environment.mend('a');
   await client.stop('recorded', 'recorded');
   await client.skip('recorded', 'c');
-  await client.resume('recorded');
+  await resumeAsAdvised(client, 'recorded');
   await waits('wave-approval');
   await client.throttle('recorded', 1_000_000);
   await client.approve('recorded');
@@ -133,12 +134,13 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   await environment.untilCluster('a', 'all members have soaked', ({ waiting }) => {
     return waiting?.kind === 'finalize';
   });
-  await member?.signal('memberOrder', { order: 'pause', by: 'recorded', operationId: 'pause' });
+  const replica = { cluster: 'a', member: 'n2' };
+  await environment.migrations.pause(replica);
   await clusters.finalize('a');
   await environment.untilCluster('a', 'the others are finalized', ({ members }) => {
     return members.filter(({ stage }) => stage === 'finalized').length === 2;
   });
-  await clusters.resume('a');
+  await environment.migrations.resume(replica);
   await cluster?.result();
 }
 

@@ -14,6 +14,7 @@ import { eventually } from '../../e2e/support/migration-environment.ts';
 import { readActivityLog, type LogFindings } from '../activity-log.ts';
 import { busySeconds } from '../activity-log.ts';
 import { clusterNames, placed, SimulatedFleet, simulatedRollouts } from './simulated-fleet.ts';
+import { advisedForm } from '../../e2e/support/advised-resume.ts';
 
 export interface CampaignOptions {
   readonly bin: string;
@@ -173,8 +174,9 @@ export class FleetCampaign {
     log(
       `emergency stop: accepted after ${acceptedMs} ms, the last step began after ${stopDelayMs} ms`,
     );
+    const form = await advisedForm(client, 'sim');
     const resumedAtMs = Date.now();
-    await client.resume('sim');
+    await client.resume('sim', form);
     return { stopDelayMs, resumedAtMs };
   }
 
