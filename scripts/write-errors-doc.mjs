@@ -18,7 +18,8 @@ const exitMeanings = {
   corrupt: 'stored bytes are damaged',
   busy: 'another process holds the resource; the same command may succeed later',
   unreachable: 'Temporal, the API, a control worker or an agent does not answer',
-  needsOperator: 'a run failed, was terminated, or waits for an operator to fix something',
+  needsOperator:
+    'a run failed, was terminated, or waits for an operator; a resume has left a decision standing',
   rolledBack: 'the watched run was rolled back',
   abandoned: 'the watched run was abandoned, or another run replaced it',
   partly:
