@@ -43,7 +43,7 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
   return words.filter((word) => word !== '').join(' ');
 }
 
-/** A plain resume has not done all that its caller may expect while a decision stands in its way. */
+/** A plain resume has not done all that its caller expects while a decision stands in its way. */
 export function resumeExitCode({ resumed }: Accepted, options: object): number {
   const { lift, ifInterrupted }: ResumeForm = options;
   const isPlain = lift === undefined && ifInterrupted !== true;

@@ -59,7 +59,12 @@ async function findRollout(
   if (id === null) return null;
   const recalled = id === past?.id || id === named ? newest : await recall(id);
   const own = latest?.id === id && latest.run !== 'failed' ? latest : null;
-  const answers = { subject: workflowId, workflow: own, stored: storedFacts(recalled, workflowId), kept: recalled?.decisions };
+  const answers = {
+    subject: workflowId,
+    workflow: own,
+    stored: storedFacts(recalled, workflowId),
+    kept: recalled?.decisions,
+  };
   const fleet =
     recalled === null ? own?.fleet : recalled.fleet?.hasResult === false && recalled.fleet.name;
   return interrupted(sources, {

@@ -398,12 +398,16 @@ export class ClusterClient {
     const subject = clusterSubject(cluster);
     return (
       (await this.#interruptions.resume(subject, options)) ??
-      resumeRunning(this.#interruptions.sources, subject, { ...options, by: this.#calls.identity }, (form) =>
-        this.#update(cluster, 'resume', {
-          options,
-          extra: { ...form },
-          decides: { kind: 'resume' },
-        }),
+      resumeRunning(
+        this.#interruptions.sources,
+        subject,
+        { ...options, by: this.#calls.identity },
+        (form) =>
+          this.#update(cluster, 'resume', {
+            options,
+            extra: { ...form },
+            decides: { kind: 'resume' },
+          }),
       )
     );
   }

@@ -226,8 +226,11 @@ export class FleetClient {
     }
     return (
       (await this.#interruptions.resume(subject, options)) ??
-      resumeRunning(this.#interruptions.sources, subject, { ...options, by: this.#calls.identity }, (form) =>
-        this.#update(fleet, 'resume', options, { ...form, decides: { kind: 'resume' } }),
+      resumeRunning(
+        this.#interruptions.sources,
+        subject,
+        { ...options, by: this.#calls.identity },
+        (form) => this.#update(fleet, 'resume', options, { ...form, decides: { kind: 'resume' } }),
       )
     );
   }

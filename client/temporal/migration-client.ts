@@ -97,7 +97,10 @@ export class MigrationClient implements Migrations {
       const reason = `the last workflow of ${replicaText(replica)} does not answer, so name its machine with "host"`;
       throw fail('usage.invalid', { reason });
     }
-    return this.start(await recordedInput(this.#client, host, replica), { isFromRecord: true, lift: options.lift });
+    return this.start(await recordedInput(this.#client, host, replica), {
+      isFromRecord: true,
+      lift: options.lift,
+    });
   }
 
   /**
@@ -216,8 +219,11 @@ export class MigrationClient implements Migrations {
     );
     return (
       continued ??
-      resumeRunning(this.#interruptions.sources, subject, { ...options, by: this.#calls.identity }, (form) =>
-        this.#update(replica, 'resume', options, { ...form }),
+      resumeRunning(
+        this.#interruptions.sources,
+        subject,
+        { ...options, by: this.#calls.identity },
+        (form) => this.#update(replica, 'resume', options, { ...form }),
       )
     );
   }

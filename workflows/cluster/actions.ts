@@ -295,7 +295,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     log.add(rollbackLine(state, member, back));
     noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
-    // The resume retries a failed step. It follows the rollback order, or that step could be forward.
+    // The resume retries a failed step. It follows the rollback order, so no step goes forward.
     sendOrder(state, member, rollbackOrder({ ...member.back, by, reason }));
     sendOrder(state, member, { order: 'resume', by });
   },

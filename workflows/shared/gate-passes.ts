@@ -19,7 +19,7 @@ export function requireGate(subject: string, names: GateNames | undefined, gate:
   });
 }
 
-/** The record of the request. Empty if the gate is passed already, because the first pass stands. */
+/** The record of the request. Empty if the gate is passed, because the first pass stands. */
 export function passOf(state: Decided, given: PassRequest & DecisionRequest): Decision[] {
   const { gate } = given;
   return isPassed(state, gate) ? [] : [{ ...decisionOf('passed', state.subject, given), gate }];

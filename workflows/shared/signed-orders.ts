@@ -25,8 +25,8 @@ export function signedOf({ signed }: Signed): Signed {
 }
 
 /**
- * As {@link signedOf}, for an order to a child. A decision or a throttle needs no signature, and omits
- * the field because an emergency stop sends thousands of messages.
+ * As {@link signedOf}, for an order to a child. A decision or a throttle needs no signature, and
+ * omits the field because an emergency stop sends thousands of messages.
  */
 export function signedFor(state: Signed, { order }: { readonly order: string }): Signed {
   return order === 'decide' || order === 'throttle' ? {} : signedOf(state);

@@ -1,4 +1,4 @@
-/** The holds of a migration from before 0.17.0, with the ids that its statuses have printed. Pure. */
+/** The holds of a migration from before 0.17.0, with the ids that its statuses printed. Pure. */
 import { z } from 'zod';
 
 import {
