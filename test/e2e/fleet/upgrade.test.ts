@@ -52,6 +52,9 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
     const files = await site.files({ finalize: 'manual' });
     await site.before('schedule', 'create', 'yearly', ...files, ...yearly);
+    // The store that is restored on the way back has `g` as paused, so `yearly` would be skipped.
+    const other = ['--fleet', 'h', ...yearly.slice(2)];
+    if (isPrevious) await site.before('schedule', 'create', 'yearly-2', ...files, ...other);
     await site.before('schedule', 'trigger', 'yearly');
     await site.untilFleet('g', waitsFor('finalize'));
     await site.before('fleet', 'pause', 'g');
@@ -149,10 +152,10 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     const place = ['--host', host, '--source', source, '--target', `${source}er`];
     await site.before('start', 'last/n2', ...place, ...policy);
     await site.untilMigration('last/n2', ({ outcome }) => outcome === 'finalized');
-    await site.before('schedule', 'trigger', 'yearly');
+    await site.before('schedule', 'trigger', 'yearly-2');
     await eventually('the schedule’s run has ended', async () => {
-      const { taskQueue, status } = await fleet.workflow('fleet/g').describe();
-      return taskQueue === previousTaskQueue && status.name === 'COMPLETED';
+      const { taskQueue, status } = (await fleet.workflow('fleet/h').describe().catch(() => null)) ?? {};
+      return taskQueue === previousTaskQueue && status?.name === 'COMPLETED';
     });
   });
 });

@@ -1,6 +1,7 @@
 /** A fleet's requests, reports and calls that cross each other. */
 import { describe, expect, test } from 'vitest';
 
+import type { Decision, DecisionKind } from '../../../core/decisions/decision.ts';
 import type { FleetCluster } from '../../../workflows/fleet/clusters.ts';
 import type { FleetLog } from '../../../workflows/fleet/requests.ts';
 import type { ClusterRollouts } from '../../../workflows/fleet/rollouts.ts';
@@ -12,7 +13,8 @@ import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet, Setting } from './scripted-fleet.ts';
 
 const { fail } = await import('../../../core/errors.ts');
-const { holdId } = await import('../../../core/decisions/decision.ts');
+const { decisionOf, liftOf } = await import('../../../core/decisions/decision.ts');
+const { rollbackOf, stopOf } = await import('../../../workflows/fleet/state.ts');
 const { fleetActions } = await import('../../../workflows/fleet/actions.ts');
 const { fleetLine } = await import('../../../workflows/fleet/audit-lines.ts');
 const requests = await import('../../../workflows/fleet/requests.ts');
@@ -126,11 +128,8 @@ describe('a cluster that is found running [OPS-6]', () => {
     expect(sent).toEqual([]);
   });
 
-  const wasHeld = { storing: { stage: 'stored', version: 1, wasHeld: true } } as const;
-
   test.each<[string, Described, string[]]>([
-    ['is resumed if the pause was lifted meanwhile', wasHeld, ['resume']],
-    ['stays paused until its turn in a rollback', { ...wasHeld, rollback: decision }, []],
+    ['gets no order if nothing was requested', {}, []],
     [
       'gets the limit and the overrides',
       { bytesPerSecond: 9, site: { allow: ['low-space'] } },
@@ -138,7 +137,7 @@ describe('a cluster that is found running [OPS-6]', () => {
     ],
   ])('%s [OPS-16]', async (_name, given, orders) => {
     const { sent } = await act(await withCluster(), given, ({ rollouts, member }) =>
-      rollouts.adopt([member]),
+      rollouts.coordinate([member]),
     );
     expect(sent).toEqual(['coordinateCluster', ...orders]);
   });
@@ -226,6 +225,10 @@ test('a page that is read twice lists no cluster twice', async () => {
   expect(state.queue.candidates.map(({ cluster }) => cluster)).toEqual(['c1']);
 });
 
+function recordOf<Kind extends DecisionKind>(kind: Kind, by = decision.by): Decision<Kind> {
+  return decisionOf(kind, prod, { ...decision, by, operationId: by, atMs: 1 });
+}
+
 describe('a rollback', () => {
   const again: Begun = { standing: 'failed', rollingBack: true, retry: true };
 
@@ -235,7 +238,7 @@ describe('a rollback', () => {
   ])('%s', async (_name, given, orders, standing) => {
     const { state, sent } = await act(
       await withCluster(),
-      { ...given, rollback: decision },
+      { ...given, decisions: [recordOf('rolled-back')] },
       (run) => fleetActions['roll-back'](run, { clusters: ['c1'] }),
     );
     expect([sent, state.clusters[0]?.standing]).toEqual([orders, standing]);
@@ -256,30 +259,28 @@ describe('a request', () => {
     requests.serveFleet(parts);
     void parts.run.receive({ name, given });
   };
-  const hold = { ...operation, kind: 'stopped', atMs: 1 };
+  const hold = recordOf('stopped');
 
   test.each<[Described, string, boolean]>([
     [{}, 'r1', true],
     [{}, 'an earlier rollout', false],
-    [{ outcome: 'finalized' }, 'r1', false],
-    [{ abandon: decision }, 'r1', false],
   ])(
     'to stop that the store has kept, in %j and for %s: %s [OPS-20]',
     async (given, id, isTaken) => {
       const { state } = await act(await openFleet(), { ...given, clusters: [] }, (parts) =>
         served(parts, 'keptHold', { id, hold }),
       );
-      expect(state.controls.stopped).toEqual(isTaken ? decision : null);
+      expect(stopOf(state)).toEqual(isTaken ? hold : null);
     },
   );
 
   test('to lift one of two pauses leaves the fleet paused [OPS-16]', async () => {
-    const holds = ['ann', 'bob'].map((by) => ({ kind: 'paused', by, reason: '' }) as const);
-    const lift = holds.slice(0, 1).map(holdId);
-    const { state, sent } = await act(await openFleet(), { paused: true, holds }, (parts) =>
-      requests.fleetRequests.resume.apply(parts.state, { ...operation, lift }),
+    const [ann, bob] = [recordOf('paused', 'ann'), recordOf('paused', 'bob')];
+    const given = { ...operation, ends: [ann.id], atMs: 2 };
+    const { state, sent } = await act(await openFleet(), { decisions: [ann, bob] }, (parts) =>
+      requests.fleetRequests.resume.apply(parts.state, given),
     );
-    expect([state.controls.paused, state.controls.holds, sent]).toEqual([true, holds.slice(1), []]);
+    expect([state.decisions, sent]).toEqual([[bob, ...liftOf(prod, [ann.id], given)], []]);
   });
 
   test('that repeats a signed approval is marked, so that it approves no further wave', async () => {
@@ -308,17 +309,18 @@ test.each<[string, { hasEnded?: true; isThrottled?: true; isRead?: true }, unkno
   ['reads them only once', { isRead: true }, [null, null]],
 ])('a new workflow %s [OPS-16]', async (_name, { hasEnded, isThrottled, isRead }, expected) => {
   const fleet = await openFleet();
-  const { audit, runs } = fleet.control.store;
-  const earlier = stateOf({ rollback: decision, bytesPerSecond: 5 });
+  const { audit, runs, decisions } = fleet.control.store;
+  const earlier = stateOf({ bytesPerSecond: 5 });
   await runs.put({ subject: prod, version: 1, ...storedFleet(earlier) });
+  if (!hasEnded) await decisions.add([{ runId: 'r1', decision: recordOf('rolled-back') }]);
   for (const action of hasEnded ? ['start', 'end'] : ['start'])
     await audit.append(fleetLine(earlier, { action, reason: 'rolled-back' }));
   const storing = { stage: isRead ? 'stored' : 'reading', version: 0 } as const;
   const { state } = await act(fleet, { storing }, (parts) => {
     if (isThrottled) parts.log.add(fleetLine(parts.state, { action: 'throttle', reason: '' }));
-    return readStored(parts.state, () => {});
+    return readStored(parts.state);
   });
-  expect([state.controls.rollback, state.controls.bytesPerSecond]).toEqual(expected);
+  expect([rollbackOf(state), state.controls.bytesPerSecond]).toMatchObject(expected);
 });
 
 async function waitingFleet(clusters = 1): Promise<ScriptedFleet> {
@@ -398,7 +400,7 @@ test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]'
 test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
-  const args = JSON.parse(continuation(stateOf({ clusters, paused: true, announced: 1 })));
+  const args = JSON.parse(continuation(stateOf({ clusters, decisions: [recordOf('paused')], announced: 1 })));
   const signalled: string[] = [];
   const { pollers } = fleet.server.activities;
   const poll = pollers.get('');

@@ -1,7 +1,6 @@
 /** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/decisions/decision.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
 
@@ -294,7 +293,7 @@ test.for([false, true])(
     await fleet.pass(minuteMs);
     fleet.server.terminate(member);
     const { holds = [] } = fleet.status(cluster)?.accounts?.[0] ?? {};
-    await fleet.request(cluster, 'resume', { lift: holds.map(holdId) });
+    await fleet.request(cluster, 'resume', { lift: holds.map(({ id }) => id) });
     await fleet.pass(2 * minuteMs);
     expect([fleet.node('c1/n1').isStopped, await authors()]).toEqual([
       hasOwnPause,

@@ -5,6 +5,7 @@ import type { Setup } from '../../workflows/cluster-states.ts';
 import type { LoneRollout } from './lone-rollout.ts';
 import { openRollout } from './open-rollout.ts';
 
+const { recordOf } = await import('./lone-rollout.ts');
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { checkGroup } = await import('../../../workflows/cluster/check-group.ts');
 const { planCluster, policyWarnings } = await import('../../../workflows/cluster/plan-cluster.ts');
@@ -285,7 +286,7 @@ describe('the notification of a failure [OPS-18]', () => {
 test('a pause replaces a shown failure that is over, unless the leader is held', async () => {
   const rollout = openRollout();
   await rollout.start(
-    cluster({}, (one) => [shows(one, 'failed'), (edit(one.controls).paused = true)]),
+    cluster({}, (one) => [shows(one, 'failed'), (one.decisions = [recordOf('paused')])]),
   );
   expect(rollout.status.waiting?.kind).toBe('paused');
 });

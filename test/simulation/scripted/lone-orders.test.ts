@@ -5,6 +5,7 @@ import type { ClusterState } from '../../../workflows/cluster/state.ts';
 import type { Setup } from '../../workflows/cluster-states.ts';
 import { openRollout } from './open-rollout.ts';
 
+const { recordOf } = await import('./lone-rollout.ts');
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { decideFinalize } = await import('../../../workflows/cluster/member/ordered.ts');
 const { sendOrder } = await import('../../../workflows/cluster/orders.ts');
@@ -41,7 +42,7 @@ describe('a finalize [CUT-19]', () => {
 
   test.each<[string, Setup]>([
     ['a rollback', (state) => rollBack(state, 'n3', asked)],
-    ['an abandon', (state) => (edit(state.controls).abandon = asked)],
+    ['an abandon', (state) => (edit(state.controls).abandon = recordOf('abandoned'))],
     ['a failure', (state) => reports(state, 'n3', failsInSoak)],
   ])('is withdrawn if %s arrives while the machines are asked', async (_what, arrives) => {
     expect(await finalize(() => {}, arrives)).toEqual({ orders: [], decided: 0 });
@@ -101,13 +102,12 @@ test.each<[string, Setup, string[]]>([
     (state) => decideFinalize(memberOf(state, 'n2'), { by: 'ada' }),
     [],
   ],
-  ['no pause', (state) => (edit(state.controls).paused = true), []],
+  ['no order for a pause, which its start has', (state) => (state.decisions = [recordOf('paused')]), []],
   [
-    'no pause of a rollback that was ordered',
+    'the rollback that was ordered, also in a pause',
     (state) => {
-      edit(state.controls).paused = true;
+      state.decisions = [recordOf('paused')];
       edit(memberOf(state, 'n2')).back = { ...asked, next: 'out', sentMs: 1 };
-      edit(memberOf(state, 'n2').record).isFoundSettled = false;
     },
     ['n2 rollback'],
   ],
@@ -140,10 +140,10 @@ test.each([
 test('an order to a member that is removed meanwhile is dropped', async () => {
   const rollout = openRollout();
   const state = cluster({}, allSoak);
-  for (const member of state.members) sendOrder(state, member, { order: 'pause', by: 'ada' });
+  for (const member of state.members) sendOrder(state, member, { order: 'decide', by: 'ada' });
   replaceMembers(state, state.members.slice(2));
   await rollout.does(state, () => {});
-  expect(rollout.orders).toEqual(['n3 pause']);
+  expect(rollout.orders).toEqual(['n3 decide']);
 });
 
 test('a migration with the rollout’s id and another input is foreign [OPS-17]', () => {

@@ -5,11 +5,14 @@ import type { ClusterState } from '../../../workflows/cluster/state.ts';
 import type { Setup } from '../../workflows/cluster-states.ts';
 import { openRollout } from './open-rollout.ts';
 
+const { recordOf } = await import('./lone-rollout.ts');
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { amend } = await import('../../../workflows/cluster/amendment.ts');
-const { holdQuestion } = await import('../../../workflows/cluster/kept-holds.ts');
-const { cancelCluster, takeKeptHold, takeOrder } =
+const { holdQuestion } = await import('../../../workflows/cluster/hold-question.ts');
+const { cancelCluster, takeOrder } =
   await import('../../../workflows/cluster/serving.ts');
+const { liftOf } = await import('../../../core/decisions/decision.ts');
+const { isHeld } = await import('../../../workflows/shared/decisions.ts');
 const { HoldCheck } = await import('../../../workflows/shared/hold-check.ts');
 const { clusterRequests } = await import('../../../workflows/cluster/requests.ts');
 const { rollBack } = await import('../../../workflows/cluster/rollbacks.ts');
@@ -105,12 +108,12 @@ describe('a skip', () => {
 describe('a resume', () => {
   test.each([
     [{ lift: [] }, 'failed'],
-    [{}, 'moving'],
+    [{}, 'failed'],
   ])(
     'with %j puts a failed member that an operator has paused into the stage %s [OPS-16]',
     (form, stage) => {
       const state = cluster({}, (one) => reports(one, 'n2', fails));
-      const holds = [{ kind: 'paused', by: 'ada', reason: '' }] as const;
+      const holds = [recordOf('paused', 'replica/kv/n2')];
       edit(memberOf(state, 'n2').details).account = { subject: 'replica/kv/n2', holds };
       clusterRequests.resume.apply(state, { ...operation, ...form });
       expect(memberOf(state, 'n2').stage).toBe(stage);
@@ -162,8 +165,8 @@ describe('a cluster of a fleet', () => {
 
   test.each([
     [{ order: 'approve' }, ''],
-    [{ order: 'pause', rolloutId: 'another' }, ''],
-    [{ order: 'pause', rolloutId: 'r' }, 'pause'],
+    [{ order: 'resume', rolloutId: 'another' }, ''],
+    [{ order: 'resume', rolloutId: 'r' }, 'resume'],
     [{ order: 'abandon', reason: '', ifUnread: true }, ''],
     [{ order: 'abandon', reason: '' }, 'abandon'],
   ] as const)('that was amended audits the order %j as "%s"', async (order, line) => {
@@ -173,38 +176,21 @@ describe('a cluster of a fleet', () => {
     expect(rollout.audited).toBe(line);
   });
 
-  const hold = { kind: 'paused', by: fleetId, reason: '', atMs: 1, operationId: 'kept' } as const;
+  const hold = recordOf('paused', fleetId);
 
   test.each([
-    [fleetId, false],
-    ['ada', true],
-  ])(
-    'whose resume is being stored applies a queued pause by %s: %s [OPS-20]',
-    async (by, paused) => {
-      const rollout = openRollout();
-      const state = cluster({}, inFleet);
-      await rollout.does(state, ({ log }) => {
-        takeOrder(state, log, { ...operation, order: 'resume' });
-        takeKeptHold(state, log, { ...hold, by });
-      });
-      expect(state.controls.paused).toBe(paused);
-    },
-  );
-
-  test('asks again for queued pauses if a resume has overtaken the answer [OPS-20]', async () => {
+    [hold.id, false],
+    ['another', true],
+  ])('that has the lift of %s is held by the store’s late copy: %s [OPS-20]', async (id, held) => {
     const rollout = openRollout();
     const state = cluster({}, inFleet);
-    rollout.answers['recallRun'] = () => {
-      clusterRequests.resume.apply(state, operation);
-      return { keptHolds: [hold] };
-    };
-    const check = await rollout.does(
-      state,
-      ({ log }) => new HoldCheck(state, holdQuestion(state, log)),
-    );
-    await rollout.inside(() => check.delays('begin'));
-    expect(state.controls.paused).toBe(false);
-    expect(await rollout.inside(() => check.delays('begin'))).toBe(true);
+    rollout.answers['recallRun'] = () => ({ decisions: [hold] });
+    const decisions = liftOf(fleetId, [id], { by: 'bob', atMs: 2 });
+    await rollout.does(state, async ({ log }) => {
+      takeOrder(state, log, { ...operation, order: 'decide', decisions });
+      await new HoldCheck(state, holdQuestion(state)).ask();
+    });
+    expect(isHeld(state)).toBe(held);
   });
 });
 
@@ -231,7 +217,7 @@ describe('a rollout that has not read its configuration', () => {
 
   test.each([
     [null, 'r', 'start'],
-    [asked, undefined, ''],
+    [recordOf('abandoned'), undefined, ''],
   ])(
     'takes its id from the configuration, unless it was abandoned meanwhile: %j',
     async (abandon, id, lines) => {
@@ -272,7 +258,7 @@ describe('the end of a rollout', () => {
   });
 
   test.each<[string, Setup]>([
-    ['abandoned', (state) => (edit(state.controls).abandon = asked)],
+    ['abandoned', (state) => (edit(state.controls).abandon = { ...recordOf('abandoned'), ...asked })],
     ['rolled-back', (state) => rollBack(state, null, asked)],
   ])('as %s is changed by no request or cancellation while it is stored', async (outcome, ends) => {
     const rollout = openRollout();
@@ -289,9 +275,9 @@ describe('the end of a rollout', () => {
   });
 
   test('keeps the author of an abandon that a cancellation follows at once', async () => {
-    const state = cluster({}, (one) => (edit(one.controls).abandon = asked));
+    const state = cluster({}, (one) => (edit(one.controls).abandon = recordOf('abandoned')));
     await openRollout().does(state, ({ log }) => cancelCluster(state, log));
-    expect(state.controls.abandon).toEqual(asked);
+    expect(state.controls.abandon).toEqual(recordOf('abandoned'));
   });
 
   test('waits for the answer to a request that is still being checked', async () => {

@@ -3,6 +3,7 @@
  * the workflows around it. The test says what its agents and its store answer, and reads what it
  * sends. It is for states that a whole fleet reaches only by a race, or after a long run.
  */
+import type { Decision, DecisionKind } from '../../../core/decisions/decision.ts';
 import { ApplicationFailure, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 
 import type { AuditEntry, Notice } from '../../../activities/contract.ts';
@@ -29,6 +30,11 @@ import { World } from '../world.ts';
 type Fields = Readonly<Record<string, unknown>>;
 type Answer = (request: Fields, host: string) => unknown;
 
+/** Ada's decision about the cluster `kv`, unless another subject is given. */
+export function recordOf<Kind extends DecisionKind>(kind: Kind, subject = 'cluster/kv'): Decision<Kind> {
+  return { id: kind, kind, subject, by: 'ada', reason: 'asked', atMs: 1 };
+}
+
 export class LoneRollout implements ServerOfRun {
   readonly world = (World.current = new World(1));
   readonly activities = new ActivityQueues(this.world);
@@ -52,7 +58,14 @@ export class LoneRollout implements ServerOfRun {
       ...this.seen[host],
     }),
     preflight: () => ({ findings: [], entries: 1, bytes: 1, mode: 'stopped' }),
-    recallRun: () => ({ past: null, kept: null, version: 0, difference: null, fleet: null }),
+    recallRun: () => ({
+      past: null,
+      kept: null,
+      decisions: [],
+      version: 0,
+      difference: null,
+      fleet: null,
+    }),
     newChallenge: () => 'a challenge',
     verifyAnswer: () => null,
   };

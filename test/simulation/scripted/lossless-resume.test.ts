@@ -1,7 +1,6 @@
 /** A request that was answered as done, and what a run has counted, outlive its workflow. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/decisions/decision.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
@@ -16,7 +15,7 @@ async function loseAndResume(fleet: ScriptedFleet, run: string): Promise<void> {
 }
 
 function holdIdsOf(fleet: ScriptedFleet, run: string): string[] {
-  return fleet.status(run)?.accounts?.[0]?.holds?.map(holdId) ?? [];
+  return fleet.status(run)?.accounts?.[0]?.holds?.map(({ id }) => id) ?? [];
 }
 
 describe('a single migration whose workflow was lost [OPS-16]', () => {

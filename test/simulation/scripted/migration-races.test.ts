@@ -1,7 +1,7 @@
 /** What a migration does when a request crosses a call, and what it sends to locks and rollouts. */
 import { describe, expect, test } from 'vitest';
 
-import { holdId } from '../../../core/decisions/decision.ts';
+import { decisionOf } from '../../../core/decisions/decision.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import {
   adding,
@@ -178,6 +178,7 @@ test('an abandon is sent only once to an agent that is known to be down [AVAIL-6
 
 describe('a kept pause [OPS-20]', () => {
   const hold = { kind: 'paused', by: 'ann', reason: 'a disk', operationId: 'kept', atMs: 1 };
+  const record = decisionOf('paused', run, hold);
   const keep = (fleet: ScriptedFleet) => fleet.request(run, 'keptHold', { id: 'of-n1', hold });
 
   test('that was lifted before the store answered stays lifted, and both are recorded', async () => {
@@ -186,12 +187,12 @@ describe('a kept pause [OPS-20]', () => {
     const [queue = '', poll] = [...pollers].find(([name]) => name.includes('store')) ?? [];
     pollers.set(queue, (task) =>
       task.name === 'recallRun'
-        ? fleet.world.sleep(8_000).then(() => ({ keptHolds: [hold] }))
+        ? fleet.world.sleep(8_000).then(() => ({ decisions: [record] }))
         : (poll?.(task) ?? null),
     );
-    start(fleet, { heldBy: { kind: 'paused', by: 'ann', reason: 'a disk', atMs: 1 } });
+    start(fleet, { decisions: [record] });
     await fleet.pass(1_000);
-    await fleet.request(run, 'resume', { lift: [holdId(hold)] });
+    await fleet.request(run, 'resume', { lift: [record.id] });
     await fleet.waits(run, 'finalize');
     expect(fleet.audited(run)).toMatch(/pause.*resume/);
   });
@@ -200,10 +201,11 @@ describe('a kept pause [OPS-20]', () => {
     const fleet = await openFleet();
     start(fleet, { coordinator: 'cluster/c1' });
     await fleet.waits(run, 'approval');
-    await fleet.request(run, 'memberOrder', { order: 'pause' });
+    const decisions = [decisionOf('paused', 'cluster/c1', hold)];
+    await fleet.request(run, 'memberOrder', { order: 'decide', decisions });
     await keep(fleet);
     fleet.control.storeDownUntilMs = fleet.world.nowMs + 10_000;
-    await fleet.request(run, 'resume', { lift: [holdId(hold)] });
+    await fleet.request(run, 'resume', { lift: [record.id] });
     expect(statusOf(fleet).paused).toBe(true);
     await fleet.request(run, 'abandon');
     await fleet.ends(run);
