@@ -104,9 +104,9 @@ export class Model {
     this.#groups = groups;
   }
 
-  /** Before the request is sent. @param isSelective a resume that leaves the holds of the parts */
-  requested(workflowId: string, action: string, isSelective = false): void {
-    this.promises.requested(workflowId, action, isSelective);
+  /** Before the request is sent. A resume lifts the holds of the named run, and no others. */
+  requested(workflowId: string, action: string): void {
+    this.promises.requested(workflowId, action);
     const [kind, cluster = ''] = workflowId.split('/');
     this.holds.requested(workflowId, action);
     this.downtimes.requested(workflowId, action);
@@ -117,6 +117,14 @@ export class Model {
     if (action !== 'resume' && action !== 'complete') this.#mayStop = true;
     if (kind !== 'fleet') this.#steered.add(cluster);
     else if (action === 'resume') this.#stop = null;
+    for (const seen of this.#seen.values()) seen.isKept = false;
+  }
+
+  /** Before a resume that lifts nothing is sent. */
+  retried(workflowId: string): void {
+    const [kind, cluster = ''] = workflowId.split('/');
+    this.#mayRetry = true;
+    if (kind !== 'fleet') this.#steered.add(cluster);
     for (const seen of this.#seen.values()) seen.isKept = false;
   }
 

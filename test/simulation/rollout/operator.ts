@@ -1,6 +1,7 @@
-/** An operator who may do anything that a status offers, and follows the printed remedies. */
+/** Operators who may do anything that a status offers, and follow the printed remedies. */
 import { ApplicationFailure } from '@temporalio/common';
 
+import { idsOf, type Hold } from '../../../core/decisions/decision.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { waitOf } from '../../../core/view/run-view.ts';
 import type {
@@ -16,7 +17,7 @@ import { AnsweredRequests } from './answered-requests.ts';
 import type { Model } from './model.ts';
 import type { Resuming } from './resuming.ts';
 
-type Judge = Pick<Model, 'requested' | 'leftOut' | 'stands'>;
+type Judge = Pick<Model, 'requested' | 'retried' | 'leftOut' | 'stands'>;
 
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
@@ -44,16 +45,18 @@ const remedies: Readonly<Record<string, string>> = {
 };
 
 export class Operator {
-  /** With it, the operator resumes as the status prints it. */
-  client: Resuming | null = null;
-  onRequest: (workflowId: string, action: string, isSelective?: boolean) => void = () => {};
+  /** Any of these people makes the next request. */
+  people: readonly string[] = ['operator'];
+  onRequest: (workflowId: string, action: string) => void = () => {};
   readonly answers: AnsweredRequests;
   readonly #server: Server;
   readonly #world: World;
   readonly #model: Judge;
+  readonly #client: Resuming;
   readonly #shown = new Map<string, string>();
 
-  constructor(server: Server, model: Judge) {
+  constructor(server: Server, model: Judge, client: Resuming) {
+    this.#client = client;
     this.#server = server;
     this.#world = server.world;
     this.#model = model;
@@ -85,8 +88,12 @@ export class Operator {
     const status = this.status(workflowId);
     if (status?.actions.includes(action) !== true) return false;
     const proof = 'view' in status ? status.view?.proof : null;
-    const by = { operationId: this.#server.newId(), by: 'operator', reason: 'simulated' };
-    const given = { ...by, ...proof, ...subject, bytesPerSecond: null };
+    const by = this.people.length > 1 ? this.#world.pick(this.people) : 'operator';
+    const holds = action === 'resume' ? ownHolds(workflowId, status) : [];
+    const isPlain = holds.every((hold) => hold.kind === 'paused' && hold.by === by);
+    const author = { operationId: this.#server.newId(), by, reason: 'simulated' };
+    const named = isPlain ? {} : { lift: idsOf(holds) };
+    const given = { ...author, ...proof, ...subject, ...named, bytesPerSecond: null };
     const name = ('view' in status ? updates[action] : null) ?? action;
     const text = `${workflowId}: ${action} ${subject.member ?? ''}`.trimEnd();
     if (this.#world.trace.at(-1)?.endsWith(text) !== true) this.#world.note('operator', text);
@@ -102,7 +109,8 @@ export class Operator {
       return true;
     } catch (error) {
       // The status offers these if they are possible for some member or cluster.
-      const isNamed = action === 'skip' || subject.member !== null || 'clusters' in subject;
+      const isNamed = 
+        action === 'skip' || subject.member !== null || 'clusters' in subject || !isPlain;
       const isOffered = this.status(workflowId)?.actions.includes(action) === true;
       if (error instanceof ApplicationFailure && isOffered && !isNamed) {
         this.#world.violate('an offered action is refused', `${action}: ${messageOf(error)}`);
@@ -134,10 +142,10 @@ export class Operator {
   async followRemedy(workflowId: string): Promise<void> {
     const status = this.status(workflowId);
     if (status === undefined) return;
-    if (this.client !== null && (await this.#runPrinted(this.client, workflowId))) return;
+    if (this.people.length > 1 && this.#world.oneIn(3)) await this.#resumeBlindly(workflowId);
+    if (await this.#runPrinted(workflowId)) return;
     const remedy = remedyOf(status);
     if (remedy !== 'resume' && this.answers.isInDoubt(workflowId)) return;
-    if (!('input' in status)) await this.#undoAbandons(workflowId, status);
     const back = 'waves' in status && status.clusters.find(({ rolledBackBy }) => rolledBackBy);
     if (back && status.stage !== 'rolling-back') {
       const { cluster } = back;
@@ -150,37 +158,26 @@ export class Operator {
     }
     if (remedy !== undefined) await this.request(workflowId, remedy);
     if ('waves' in status) await this.#followClusters(workflowId, status, remedy === 'resume');
-    else if ('members' in status && waitsForMember(status)) {
-      for (const { member } of status.members) {
-        const id = `replica/${status.rollout.cluster}/${member}`;
-        const own = this.status(id);
-        if (own !== undefined && waitOf(own)?.kind === 'paused') await this.request(id, 'resume');
-      }
-    }
   }
 
-  /** As the resume that names a part's abandon does. */
-  async #undoAbandons(workflowId: string, { accounts = [] }: Status): Promise<void> {
-    for (const { subject, abandon } of accounts.slice(1)) {
-      const [, cluster = '', member] = subject.split('/');
-      const parent = member === undefined ? workflowId : `cluster/${cluster}`;
-      if (!abandon || (this.client !== null && kindOf(workflowId) === 'cluster')) continue;
-      this.#world.note('operator', `undoes the abandon of ${subject}`);
-      this.#model.requested(parent, 'approve');
-      const given = { operationId: this.#server.newId(), by: 'operator', part: member ?? cluster };
-      await this.#server.update(parent, { name: 'continuePart', given }).catch(() => {});
-    }
+  /** A plain resume by somebody who has decided nothing. It may only retry what has failed. */
+  async #resumeBlindly(workflowId: string): Promise<void> {
+    this.#world.note('operator', `${workflowId}: resume, by a third person`);
+    this.#world.reached.add('a third person resumes');
+    this.#model.retried(workflowId);
+    const given = { operationId: this.#server.newId(), by: 'third person' };
+    await this.#server.update(workflowId, { name: 'resume', given }).catch(() => {});
   }
 
   /** Runs the resume of a held or interrupted run, sometimes twice. False without one. */
-  async #runPrinted(client: Resuming, workflowId: string): Promise<boolean> {
-    const world = this.#world;
+  async #runPrinted(workflowId: string): Promise<boolean> {
+    const [world, client] = [this.#world, this.#client];
     const { next = null } = (await client.situation(workflowId)) ?? {};
     if (next === null) return false;
     const { subject, command, lift } = next;
     world.note('operator', command);
-    this.#model.requested(subject, lift === undefined ? 'approve' : 'resume', true);
-    if (lift?.length) this.onRequest(subject, 'resume', true);
+    this.#model.requested(subject, lift === undefined ? 'approve' : 'resume');
+    if (lift?.length) this.onRequest(subject, 'resume');
     if (lift !== undefined) this.answers.requested('resume');
     // Another hold or an interruption may have overtaken it.
     const send = () =>
@@ -219,9 +216,8 @@ function remedyOf(status: Parameters<typeof waitOf>[0]): string | undefined {
   return remedies[waitOf(status)?.kind ?? ''];
 }
 
-/** A paused member may also hold up the next one's check of the group. */
-function waitsForMember({ waiting, attention }: ClusterStatus): boolean {
-  return waiting?.kind === 'member' || (waiting?.kind === 'health' && attention?.kind === 'paused');
+function ownHolds(workflowId: string, { accounts }: Status): Hold[] {
+  return accounts?.[0]?.holds?.filter(({ subject }) => subject === workflowId) ?? [];
 }
 
 function kindOf(workflowId: string): string {

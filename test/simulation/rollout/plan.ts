@@ -64,8 +64,10 @@ export interface Plan {
   readonly futileStepDowns?: number;
   /** The operator has no files, and continues an interrupted run by `resume` alone. */
   readonly resumes?: boolean;
-  /** The status is judged after each fault, and an operator who resumes types what it prints. */
+  /** The status is judged after each fault. */
   readonly readsStatus?: boolean;
+  /** Two people steer the rollout. Each knows only what the statuses say. */
+  readonly hasColleague?: boolean;
   /** Somebody first starts an interrupted cluster again with another policy. */
   readonly changesPolicy?: boolean;
   /** The operator does not look for this long after the first interruption. */
@@ -147,7 +149,7 @@ export function planOf(seed: number, scope: Scope): Plan {
   const slowOneIn = world.pick([2, 5, 50]);
   const futileStepDowns = world.pick([0, 0, 0, 1, 3, 5]);
   const [resumes, changesPolicy] = [world.oneIn(2), scope === 'cluster' && world.oneIn(3)];
-  const operator = { resumes, changesPolicy, readsStatus: true };
+  const operator = { resumes, changesPolicy, readsStatus: true, hasColleague: seed % 3 > 0 };
   const plan = {
     seed,
     scope,

@@ -42,18 +42,14 @@ export class PromisedHolds {
     this.#repairedMs.set(node, world.nowMs);
   }
 
-  /** A rollback lifts the pause that a rollout has passed on, but not a member's own. */
-  requested(workflowId: string, action: string, isSelective: boolean): void {
-    if (action !== 'resume' && action !== 'rollback' && action !== 'skip') return;
+  /** A person's rollback passes the hold of a rollout, but not a member's own pause. */
+  requested(workflowId: string, action: string): void {
+    if (action !== 'resume' && action !== 'rollback') return;
     this.lifts += 1;
-    const isMeant = (held: string): boolean =>
-      held === workflowId || (!isSelective && isAbove(workflowId, held));
-    // An operator may also continue or skip one part of a rollout that stays held.
-    for (const held of this.#keptMs.keys())
-      if (isMeant(held) || isAbove(held, workflowId) || action === 'skip')
-        this.#keptMs.delete(held);
+    if (action !== 'resume') return;
+    this.#keptMs.delete(workflowId);
     for (const node of this.#repairedMs.keys())
-      if (action === 'resume' && isMeant(`replica/${node.name}`)) this.#repairedMs.delete(node);
+      if (workflowId === `replica/${node.name}`) this.#repairedMs.delete(node);
   }
 
   /** An order that is on its way keeps the next one in its queue until a worker is back. */

@@ -20,6 +20,7 @@ import type { Plan } from './plan.ts';
 import { memberNames, RaftGroup, RaftNode } from './raft-group.ts';
 import { Resuming } from './resuming.ts';
 import { SituationModel } from './situation-model.ts';
+import { StandingDecisions } from './standing-decisions.ts';
 
 /** Far longer than all faults of a plan take, and than a rollout waits for a silent child. */
 const limitMs = 4 * 60 * 60_000;
@@ -43,7 +44,9 @@ class RolloutSimulation implements AgentObserver {
   readonly #control: ControlPlane;
   readonly #resuming: Resuming;
   readonly #freezing: Freezing;
+  readonly #decisions: StandingDecisions;
   #isOver = false;
+  #starts = 0;
 
   constructor(world: World, plan: Plan) {
     const server = new Server(world);
@@ -54,10 +57,11 @@ class RolloutSimulation implements AgentObserver {
     const agents = new Agents(server, groups, this);
     const control = new ControlPlane(server, rollouts);
     const model = new Model(server, rolloutPolicySchema.parse(plan.policy), groups);
-    const operator = new Operator(server, model);
+    this.#resuming = new Resuming(server, control);
+    const operator = new Operator(server, model, this.#resuming);
+    if (plan.hasColleague) operator.people = ['operator', 'colleague'];
     this.#plan = plan;
     this.#control = control;
-    this.#resuming = new Resuming(server, control);
     model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
     operator.answers.isStoreUp = model.isStoreUp;
     const lost = new Map<RaftNode, number>();
@@ -81,7 +85,9 @@ class RolloutSimulation implements AgentObserver {
     situations.isAgentDown = model.downtimes.isAgentDown;
     const afterFault = (): void => (plan.readsStatus ? situations.afterFault() : undefined);
     if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
-    if (plan.readsStatus && plan.resumes) operator.client = this.#resuming;
+    const subjects = [rootId, ...rollouts.map(({ cluster }) => `cluster/${cluster}`)];
+    const decisions = (this.#decisions = new StandingDecisions(server, control, subjects));
+    server.onUpdate = (...request) => decisions.requested(...request);
     const holding = new Holding(server, control);
     this.#freezing = new Freezing(world, control);
     const targets = {
@@ -98,12 +104,13 @@ class RolloutSimulation implements AgentObserver {
     };
     this.#faults = new Faults(targets, plan.faults);
     const allowStepDowns = (workflowId: string) => {
-      const group = groups.get(workflowId.replace('cluster/', ''));
-      if (group !== undefined) group.unansweredStepDowns = 0;
+      for (const [name, group] of groups)
+        if (workflowId === rootId || workflowId === `cluster/${name}`)
+          group.unansweredStepDowns = 0;
     };
     control.onAudit = (entry) => {
       model.holds.audited(entry);
-      if (['resume', 'lift-fleet-pause'].includes(entry.action)) allowStepDowns(entry.subject);
+      if (entry.action === 'resume') allowStepDowns(entry.subject);
     };
     server.onSignal = (workflowId, { name, given }) => {
       if (name !== 'memberOrder') return;
@@ -112,7 +119,9 @@ class RolloutSimulation implements AgentObserver {
       if (order === 'rollback') model.orderedBack(node);
       model.promises.ordered(node, order);
     };
-    server.onStart = ({ workflowId }) => {
+    server.onStart = (options) => {
+      const { workflowId } = options;
+      decisions.started(options);
       allowStepDowns(workflowId);
       model.downtimes.startedOrLost(workflowId, true);
       const [kind, cluster = '', member = ''] = workflowId.split('/');
@@ -191,6 +200,7 @@ class RolloutSimulation implements AgentObserver {
     const closing = this.#server.runOf(workflowId)?.closing;
     if (this.#server.untilWorkerMs(workflowId) > 0) return;
     this.#operator.look();
+    await this.#decisions.check();
     if (closing === undefined) return this.#continue();
     if (closing === null) {
       if (world.nowMs >= this.#faults.holdUntilMs) await this.#operator.followRemedy(workflowId);
@@ -222,7 +232,9 @@ class RolloutSimulation implements AgentObserver {
       return;
     }
     if (changesPolicy && past != null) await this.#startAnotherPolicy();
-    if (!resumes || (past === null && server.runOf(workflowId) === undefined)) {
+    // A repeated start undoes no abandon, so the operator soon runs the printed command.
+    const isStart = !resumes && (this.#starts += 1) % 3 > 0;
+    if (isStart || (past === null && server.runOf(workflowId) === undefined)) {
       void server.start(this.#root);
       return;
     }

@@ -1,6 +1,6 @@
 /** Compares what a status says with the nodes, and with the operator's requests (OPS-16). */
 import { situationTexts } from '../../../core/situation/sentences.ts';
-import { isAbove, type Situation } from '../../../core/situation/situation.ts';
+import type { Situation } from '../../../core/situation/situation.ts';
 import type { Server } from '../temporal/server.ts';
 import type { ControlPlane } from './control-plane.ts';
 import type { RaftNode } from './raft-group.ts';
@@ -35,18 +35,14 @@ export class SituationModel {
     this.#read = () => given.resuming.situation(given.rootId);
   }
 
-  /** @param isSelective it lifts only the run's own holds */
-  requested(workflowId: string, action: string, isSelective = false): void {
+  requested(workflowId: string, action: string): void {
     const { world } = this.#server;
     const atMs = (this.#changedMs = world.nowMs);
     this.#isSteered ||= action === 'skip' || action === 'rollback';
     if (!['pause', 'stop', 'resume'].includes(action)) return;
-    const isMeant = (one: string): boolean =>
-      one === workflowId || (action === 'resume' && !isSelective && isAbove(workflowId, one));
-    for (const one of [workflowId, ...this.#requested.keys()].filter(isMeant)) {
-      this.#standing.delete(one);
-      if (action !== 'resume' || this.#requested.has(one)) this.#requested.set(one, atMs);
-    }
+    this.#standing.delete(workflowId);
+    if (action !== 'resume' || this.#requested.has(workflowId))
+      this.#requested.set(workflowId, atMs);
     const run = this.#server.runOf(workflowId);
     world.after(30_000, () => {
       const isStored = run?.closing === null && this.#isStoreUpSince(atMs);
@@ -107,8 +103,7 @@ export class SituationModel {
       if (isKeptDown && isWhole && (isInterrupted || isHeld) && !isNamed)
         wrong('a status hides that a node is down', name);
     }
-    const shown = holds.flatMap(({ kind, by, subject }) =>
-      kind !== 'abandoned' && by === 'operator' ? subject : [],
+    const shown = holds.flatMap(({ kind, subject }) => (kind === 'abandoned' ? [] : subject),
     );
     for (const subject of shown.filter((one) => !this.#requested.has(one)))
       wrong('a status shows a hold that does not stand', subject);

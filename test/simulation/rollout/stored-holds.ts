@@ -3,6 +3,7 @@
  * running workflow lifts one, so the resume that continues an interrupted run does not.
  */
 import type { AuditEntry } from '../../../activities/contract.ts';
+import { isByPerson } from '../../../core/decisions/decision.ts';
 import type { Server } from '../temporal/server.ts';
 
 /** A permission to stop lasts a minute, and the order that withdraws it travels for seconds. */
@@ -25,12 +26,9 @@ export class StoredHolds {
   }
 
   requested(workflowId: string, action: string): void {
-    const isOfFleet = workflowId.startsWith('fleet/');
     if ((action === 'pause' || action === 'stop') && !this.#holds.has(workflowId))
       this.#holds.set(workflowId, { isStored: false, sinceMs: Infinity });
-    // A fleet resumes its clusters.
-    if (isOfFleet && action === 'resume') this.#holds.clear();
-    else if (action === 'resume') this.#holds.delete(workflowId);
+    if (action === 'resume') this.#holds.delete(workflowId);
   }
 
   audited({ subject, action, by, reason }: AuditEntry): void {
@@ -40,7 +38,7 @@ export class StoredHolds {
     // The line of an earlier resume may follow a later pause's request, but never its line.
     if (hold !== undefined && action === 'resume')
       this.#holds.set(subject, { isStored: false, sinceMs: Infinity });
-    if (hold === undefined || hold.isStored || by !== 'operator') return;
+    if (hold === undefined || hold.isStored || !isByPerson({ by })) return;
     if (action !== 'pause' && action !== 'stop') return;
     hold.isStored = true;
     void this.#arrive(subject, hold);

@@ -24,6 +24,11 @@ test('a start that no agent can allow is withdrawn, and the advised resume ends 
   const next = (await fleet.during(client.situation(run)))?.next;
   expect(next?.command).toBe('quorumshift cluster resume c1 --lift none');
   await fleet.during(client.send(run, next ?? {}));
+  await fleet.after('c1/n2 probe-back');
+  await fleet.pass(5 * minuteMs);
+  const undo = (await fleet.during(client.situation(run)))?.next;
+  expect(undo?.command).toMatch(/^quorumshift resume c1\/n1 --lift \w{8}$/);
+  await fleet.during(client.send('replica/c1/n1', undo ?? {}));
   expect(await fleet.ends(run)).toBe('rolled-back');
   expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
 });
@@ -88,14 +93,14 @@ test.for([
     await fleet.waits(member, 'failed');
     await fleet.pass(2 * minuteMs);
     const [{ waiting } = expect.unreachable(), notified] = [fleet.status(member), fleet.notified];
-    if (by === run) await fleet.request(member, 'memberOrder', { order: 'pause' });
-    else await fleet.request(member, 'pause');
+    const paused = by === run ? run : member;
+    await fleet.request(paused, 'pause');
     await fleet.pass(2 * minuteMs);
     expect(fleet.status(member)).toMatchObject({ paused: true, waiting });
-    expect(fleet.notified).toEqual(notified);
+    expect(fleet.notified.filter((one) => one.endsWith('failed'))).toEqual(notified);
 
     fleet.repair();
-    await fleet.request(run, 'resume');
+    await fleet.request(paused, 'resume');
     await fleet.until(() => !fleet.node('c1/n1').isStopped);
   },
 );

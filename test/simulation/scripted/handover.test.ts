@@ -76,7 +76,7 @@ describe.each([
     const steps = [...fleet.steps];
     await upgrade(fleet);
     expect([fleet.status(run)?.accounts?.[0]?.holds, fleet.steps]).toEqual([holds, steps]);
-    await fleet.request(run, 'resume', { by: 'ann' });
+    await fleet.lift(run);
     await fleet.waits(run, 'finalize');
     expect(fleet.did('swap')).toHaveLength(6);
   });

@@ -104,7 +104,8 @@ test.for([run, cluster, member])(
     await fleet.request(name, 'pause', { by: 'eve' });
     await expect(fleet.request(name, 'resume', { lift })).rejects.toThrow(/ann stopped|eve paused/);
     await fleet.pass(minuteMs);
-    expect(await send(run, {})).toMatchObject({ lifted: [stop, { by: 'eve' }, pause], holds: [] });
+    expect(await send(run, {})).toMatchObject({ lifted: [], holds: [stop, { by: 'eve' }, pause] });
+    for (const held of new Set([run, name])) await fleet.lift(held);
     expect(await fleet.ends(run)).toBe('finalized');
   },
 );
@@ -216,7 +217,7 @@ test('an interrupted run refuses a form that cannot continue it, and names the r
   await expect(send(member, {})).rejects.toThrow(/bob abandoned it.*resume c1\/n1 --lift \w{8}/);
   const lost = await withNodeDown();
   lost.fleet.server.terminate(member);
-  await expect(lost.send(member, {})).rejects.toThrow(/through its rollout/);
+  expect(await lost.send(member, {})).toMatchObject({ did: 'nothing' });
   lost.fleet.server.loseAll();
   await expect(lost.send(run, { lift: [] })).rejects.toThrow(/must be running.*--if-interrupted/);
 });
@@ -249,13 +250,13 @@ test('a plain resume leaves the later pause of a failed cluster that waits for a
   await fleet.until(() => fleet.did('probe').includes('c1/n1'));
 });
 
-test('a paused cluster names a stopped node whose member is not paused', async () => {
+test('a paused cluster keeps a stopped node down, whatever resume its member gets', async () => {
   const { fleet, situation } = await withNodeDown();
   await fleet.request(cluster, 'pause', pause);
   await fleet.pass(5_000);
   await fleet.request(member, 'resume');
   await fleet.pass(minuteMs);
-  expect(fleet.status(member)).toMatchObject({ paused: false, waiting: { kind: 'approval' } });
+  expect(fleet.status(member)).toMatchObject({ paused: true, waiting: { kind: 'paused' } });
   for (const name of [run, cluster])
     expect(await situation(name)).toMatchObject({ authors: ['bob'], down: ['c1/n1'] });
 });
@@ -296,7 +297,7 @@ test.for(['c1/n1 probe', 'c1/n1 fence'])(
     await fleet.after(step);
     await fleet.request(cluster, 'pause', pause);
     await fleet.pass(10 * minuteMs);
-    await fleet.request(cluster, 'resume');
+    await fleet.lift(cluster);
     await fleet.waits(cluster, 'soak');
     expect(fleet.control.notifications.filter(({ text }) => text.includes('paused'))).toMatchObject(
       [{ text: expect.stringContaining('bob paused it') }],

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
 
+const { keepHold } = await import('../../../control/runs/stored-decisions.ts');
 const { Holding } = await import('../rollout/holding.ts');
 const { Resuming } = await import('../rollout/resuming.ts');
 
@@ -74,7 +75,7 @@ describe('while the control worker is down', () => {
     const { fleet, hold, authors, stopWorker } = await fleetAfter('probe');
     await fleet.request(cluster, 'pause', { by: 'eve' });
     fleet.control.storeDownUntilMs = Infinity;
-    await fleet.request(cluster, 'resume');
+    await fleet.lift(cluster);
     stopWorker();
     fleet.control.storeDownUntilMs = 0;
     expect(await hold(cluster, pause)).toMatch(/kept|not-on-machine/);
@@ -209,7 +210,7 @@ test('a member’s own pause holds its retry, and one resume lifts it', async ()
   fleet.server.terminate(member);
   await fleet.pass(20 * minuteMs);
   expect([fleet.did('start'), await authors()]).toEqual([[], ['bob']]);
-  expect(fleet.audited(member)).toBe('keep-pause pause pause');
+  expect(fleet.audited(member)).toBe('pause');
   await follow();
   expect(await fleet.ends(run)).toBe('finalized');
 });
@@ -262,20 +263,23 @@ test('a fleet’s rollback does not lift a pause that overtakes its orders', asy
   expect(await fleet.ends(run)).toBe('rolled-back');
 });
 
-test('a fleet’s rollback lifts a cluster’s earlier pause', async () => {
-  const { fleet } = await fleetAfter('probe', { soakSeconds: 3600 });
-  await fleet.request(cluster, 'pause');
+test('a fleet’s rollback waits for a cluster’s earlier pause', async () => {
+  const { fleet, authors, follow } = await fleetAfter('probe', { soakSeconds: 3600 });
+  await fleet.request(cluster, 'pause', pause);
   await fleet.pass(minuteMs);
   await fleet.request(run, 'rollback');
+  await fleet.pass(20 * minuteMs);
+  expect([fleet.did('rollback-stop'), await authors()]).toEqual([[], ['bob']]);
+  await follow();
   expect(await fleet.ends(run)).toBe('rolled-back');
 });
 
 test('a cluster’s new workflow sends the pause that its member has not got', async () => {
   const { fleet } = await fleetAfter('stop');
-  const line = { id: `${cluster}/r1/pause/unsent`, subject: cluster, action: 'pause', digests: [] };
   fleet.server.terminate(run);
   fleet.server.terminate(cluster);
-  await fleet.during(fleet.control.store.audit.append({ ...line, by: 'bob', reason: '' }));
+  const request = { ...pause, operationId: 'unsent' };
+  await fleet.during(keepHold(fleet.control.store, { subject: cluster, id: 'r1', hold: request }));
   await fleet.resume(cluster);
   await fleet.pass(minuteMs);
   expect(fleet.status(member)).toMatchObject({ paused: true });
@@ -314,12 +318,16 @@ test('a fleet’s resume leaves a pause that has overtaken its order', async () 
   expect(await authors()).toEqual(['bob']);
 });
 
-test('an operator can continue one cluster of a terminated fleet that stays stopped', async () => {
+test('an operator can continue one cluster of a terminated fleet by naming its stop', async () => {
   const { fleet, hold } = await fleetAfter('probe');
   fleet.server.terminate(run);
   expect(await hold(run, stop)).toBe('hold.kept');
   await fleet.waits(cluster, 'paused');
   await fleet.request(cluster, 'resume');
+  await fleet.pass(10 * minuteMs);
+  expect(fleet.did('stop')).toEqual(['c1/n1']);
+  const { holds = [] } = fleet.status(cluster)?.accounts?.[0] ?? {};
+  await fleet.request(cluster, 'resume', { lift: holds.map(({ id }) => id) });
   expect(await fleet.ends(cluster)).toBe('finalized');
 });
 

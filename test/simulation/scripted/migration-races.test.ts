@@ -179,7 +179,8 @@ test('an abandon is sent only once to an agent that is known to be down [AVAIL-6
 describe('a kept pause [OPS-20]', () => {
   const hold = { kind: 'paused', by: 'ann', reason: 'a disk', operationId: 'kept', atMs: 1 };
   const record = decisionOf('paused', run, hold);
-  const keep = (fleet: ScriptedFleet) => fleet.request(run, 'keptHold', { id: 'of-n1', hold });
+  const keep = (fleet: ScriptedFleet) =>
+    fleet.request(run, 'keptHold', { id: 'of-n1', hold: record });
 
   test('that was lifted before the store answered stays lifted, and both are recorded', async () => {
     const fleet = await openFleet();

@@ -18,6 +18,9 @@ describe('the lock of a group [AVAIL-1]', () => {
 
     fleet.repair();
     fleet.migrate('c1/n1');
+    expect(await fleet.ends(first)).toBe('abandoned');
+    await fleet.nameAbandon(first);
+    fleet.migrate('c1/n1');
     await fleet.waits(second, 'soak');
     expect(fleet.did('probe')).toEqual(['c1/n1', 'c1/n2']);
   });

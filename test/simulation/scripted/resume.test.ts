@@ -61,7 +61,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     await fleet.pass(10 * minuteMs);
     expect(fleet.status(run)).toMatchObject({ paused: true, heldBy: hold });
     expect(fleet.did('stop')).toEqual(stopped);
-    await fleet.request(run, 'resume');
+    await fleet.lift(run);
     expect(await fleet.ends(run)).toBe('finalized');
     expect(await fleet.interruption(run)).toBeNull();
     fleet.server.loseAll();
@@ -194,7 +194,7 @@ describe('an interrupted cluster [OPS-16]', () => {
 describe('an interrupted fleet [OPS-16]', () => {
   const waves = [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }];
 
-  test('comes back stopped, with its skip, and the next resume lifts the stop', async () => {
+  test('comes back stopped, with its skip, until a resume names the stop', async () => {
     const fleet = await openFleet({ ...quick, clusters: 3, concurrency: { clusters: 1 } });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n1 stop');
@@ -206,7 +206,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     expect(await fleet.waits(run, 'stopped')).toBe('ann stopped it: errors');
     await fleet.pass(10 * minuteMs);
     expect(fleet.did('stop')).toEqual(['c1/n1']);
-    await fleet.request(run, 'resume');
+    await fleet.lift(run);
     expect(await fleet.ends(run)).toBe('partly');
     expect(fleet.did('finalize')).toHaveLength(6);
   });
@@ -254,7 +254,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     await fleet.resume(run);
     await fleet.pass(10 * minuteMs);
     expect(fleet.did('rollback-stop')).toHaveLength(1);
-    await fleet.request('cluster/c1', 'resume');
+    await fleet.lift('cluster/c1');
     expect(await fleet.ends(run)).toBe('rolled-back');
   });
 

@@ -204,7 +204,7 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('shows and notifies a pause of one member, and resumes it', async () => {
+  test('shows and notifies a pause of one member, which its own resume leaves', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -212,6 +212,9 @@ describe('a cluster', () => {
     await fleet.pass(6 * minuteMs);
     expect([fleet.listed(run), fleet.notified]).toEqual(['waiting-paused', [`${run} waiting`]]);
     await fleet.request(run, 'resume');
+    await fleet.pass(minuteMs);
+    expect(fleet.listed(run)).toBe('waiting-paused');
+    await fleet.request('replica/c1/n1', 'resume');
     expect(await fleet.ends(run)).toBe('finalized');
     expect(fleet.listed(run)).toBe('ended');
   });
@@ -329,7 +332,7 @@ describe('a fleet', () => {
     await fleet.pass(minuteMs);
     await expect(fleet.request(run, 'rollback')).rejects.toThrow('must not be rolling back');
     expect(fleet.did('rollback-stop')).toEqual([]);
-    await fleet.request(run, 'resume');
+    await fleet.lift(run);
     expect(await fleet.ends(run)).toBe('rolled-back');
     expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2']);
     expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);

@@ -3,6 +3,7 @@
  * only while a test awaits a method. Every test fails if a node is stopped while another is down.
  */
 import type { AuditEntry } from '../../../activities/contract.ts';
+import { idsOf, liftOf } from '../../../core/decisions/decision.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import { warningTerms, type SiteTerms } from '../../../core/migration/overrides.ts';
 import { isPhase } from '../../../core/phases.ts';
@@ -39,6 +40,8 @@ export class ScriptedFleet implements AgentObserver {
   readonly control: ControlPlane;
   /** The steps that have ended, as `c1/n1 stop`. */
   readonly steps: string[] = [];
+  /** The decisions that the next single migration ends, as `--from-record --lift` does. */
+  lifts: readonly string[] = [];
   /** The terms of the runs that it starts from now on. */
   terms: SiteTerms = warningTerms;
   readonly #audit: AuditEntry[] = [];
@@ -119,7 +122,9 @@ export class ScriptedFleet implements AgentObserver {
     const input = { ...this.inputOf(name, policy), ...(migrationId && { migrationId }) };
     const workflowId = `replica/${name}`;
     const usual = { notifies: true, searchAttributes, site: this.terms };
-    const args = [{ input, inputDigest: inputDigest(input), ...usual }];
+    const decisions = liftOf(workflowId, this.lifts, { by: 'operator' });
+    this.lifts = [];
+    const args = [{ input, inputDigest: inputDigest(input), decisions, ...usual }];
     void this.server.start({ type: 'migrateReplica', workflowId, args });
     return workflowId;
   }
@@ -175,6 +180,19 @@ export class ScriptedFleet implements AgentObserver {
     const usual = { operationId: this.server.newId(), by: 'operator', reason: 'a test' };
     const given = { ...usual, member: null, ...more };
     return this.during(this.server.update(workflowId, { name, given }));
+  }
+
+  /** Sends the resume that names every pause and stop of the run itself. */
+  lift(workflowId: string): Promise<unknown> {
+    const holds = this.status(workflowId)?.accounts?.[0]?.holds ?? [];
+    const lift = idsOf(holds.filter(({ subject }) => subject === workflowId));
+    return this.request(workflowId, 'resume', { lift });
+  }
+
+  /** Makes the next start of this single migration undo its abandon. */
+  async nameAbandon(workflowId: string): Promise<void> {
+    const situation = await this.during(new Resuming(this.server, this.control).situation(workflowId));
+    this.lifts = situation?.next?.lift ?? [];
   }
 
   /** Runs until the workflow shows this wait. @returns its reason */

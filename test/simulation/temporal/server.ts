@@ -36,6 +36,7 @@ export class Server implements ServerOfRun {
   onStart: (options: StartOptions) => void = () => {};
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
+  onUpdate: (workflowId: string, message: Message) => void = () => {};
   /** Until then no workflow's code runs. */
   workerDownUntilMs = 0;
   /** How much later than that a workflow gets its first task. */
@@ -154,6 +155,7 @@ export class Server implements ServerOfRun {
 
   /** @throws what the validator throws, and if no workflow runs under the id */
   update(workflowId: string, message: Message): Promise<unknown> {
+    this.onUpdate(workflowId, message);
     return new Promise((resolve, reject) => {
       this.world.after(0, () => {
         const run = this.runOf(workflowId);
