@@ -82,7 +82,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-import { stoppedRemedy } from './status.ts';
+import { stoppedRemedy, whyStopped } from './status.ts';
 import { whileLeaderIsDue } from './step-downs.ts';
 import { untilUnsealed } from './unsealing.ts';
 
@@ -318,9 +318,7 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   if (moving !== undefined && undecided.some(isGoingBack)) {
     return goBack(moving, { next: 'again', reason: 'another member is rolling back' }, nowMs);
   }
-  const reason = undecided
-    .map((member) => `${member.spec.member}: ${member.reason ?? member.stage}`)
-    .join('; ');
+  const reason = undecided.map((member) => whyStopped(state, member)).join('; ');
   return waitFor({ kind: 'stopped', reason, remedy: stoppedRemedy(state) });
 }
 

@@ -1,4 +1,5 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
+import { decisionText } from '../../core/decisions/decision.ts';
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { resumeCommand } from '../../core/situation/commands.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
@@ -15,9 +16,11 @@ import {
   isWaitingPaused,
   memberEffect,
   memberStatus,
+  type Member,
 } from './members.ts';
 import { isOver, outcomeOf, rollsBackAll } from './parts/stages.ts';
 import {
+  decisionAbout,
   goingBack,
   isChecked,
   membersAt,
@@ -68,6 +71,12 @@ function shownWait(state: ClusterState): RolloutWaiting | null {
   if (isOfSoak && goingBack(state).length > 0 && departureOf(state) === null) return null;
   if (waiting?.kind !== 'stopped' || departureOf(state) !== null) return waiting;
   return { ...waiting, remedy: stoppedRemedy(state) };
+}
+
+/** Why the rollout waits for an operator because of this member. */
+export function whyStopped(state: ClusterState, member: Member): string {
+  const back = member.stage === 'rolled-back' && decisionAbout(state, member, 'rolled-back');
+  return `${member.spec.member}: ${back ? decisionText(back) : (member.reason ?? member.stage)}`;
 }
 
 /** Names the requests that a rollout accepts after a member has failed or was rolled back. */

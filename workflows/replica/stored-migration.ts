@@ -32,7 +32,7 @@ export class StoredMigration {
   onSignal(): SignalHandler {
     return onKeptHold(
       () => runIdOf(this.#run),
-      (hold) => takeDecisions(this.#state, [hold]),
+      (hold) => takeDecisions(this.#state, this.#state.outcome === null ? [hold] : []),
     );
   }
 

@@ -154,7 +154,11 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     await site.untilMigration('last/n2', ({ outcome }) => outcome === 'finalized');
     await site.before('schedule', 'trigger', 'yearly-2');
     await eventually('the schedule’s run has ended', async () => {
-      const { taskQueue, status } = (await fleet.workflow('fleet/h').describe().catch(() => null)) ?? {};
+      const { taskQueue, status } =
+        (await fleet
+          .workflow('fleet/h')
+          .describe()
+          .catch(() => null)) ?? {};
       return taskQueue === previousTaskQueue && status?.name === 'COMPLETED';
     });
   });

@@ -109,7 +109,7 @@ export class Operator {
       return true;
     } catch (error) {
       // The status offers these if they are possible for some member or cluster.
-      const isNamed = 
+      const isNamed =
         action === 'skip' || subject.member !== null || 'clusters' in subject || !isPlain;
       const isOffered = this.status(workflowId)?.actions.includes(action) === true;
       if (error instanceof ApplicationFailure && isOffered && !isNamed) {

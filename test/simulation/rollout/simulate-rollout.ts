@@ -87,6 +87,7 @@ class RolloutSimulation implements AgentObserver {
     if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
     const subjects = [rootId, ...rollouts.map(({ cluster }) => `cluster/${cluster}`)];
     const decisions = (this.#decisions = new StandingDecisions(server, control, subjects));
+    decisions.isEnding = (workflowId) => operator.status(workflowId)?.actions.length === 0;
     server.onUpdate = (...request) => decisions.requested(...request);
     const holding = new Holding(server, control);
     this.#freezing = new Freezing(world, control);

@@ -103,8 +103,7 @@ export class SituationModel {
       if (isKeptDown && isWhole && (isInterrupted || isHeld) && !isNamed)
         wrong('a status hides that a node is down', name);
     }
-    const shown = holds.flatMap(({ kind, subject }) => (kind === 'abandoned' ? [] : subject),
-    );
+    const shown = holds.flatMap(({ kind, subject }) => (kind === 'abandoned' ? [] : subject));
     for (const subject of shown.filter((one) => !this.#requested.has(one)))
       wrong('a status shows a hold that does not stand', subject);
     for (const subject of isWhole ? this.#standing : []) {

@@ -12,12 +12,13 @@ interface Given {
 }
 
 export class StandingDecisions {
+  isEnding = (_workflowId: string): boolean => false;
   readonly #server: Server;
   readonly #control: ControlPlane;
   /** The root first. */
   readonly #rollouts: readonly string[];
-  /** By id, the decisions that the store has shown as standing. */
-  readonly #seen = new Map<string, Decision>();
+  /** By id, the decisions that the store has shown as standing, and the ends of their clusters. */
+  readonly #seen = new Map<string, { decision: Decision; ends: number }>();
   readonly #named = new Set<string>();
   /** Each request without ids, as its name, its run, and for a resume its author. */
   readonly #requests = new Set<string>();
@@ -42,18 +43,29 @@ export class StandingDecisions {
     const { world } = this.#server;
     const ledger = await readDecisions(this.#control.store, 'r1', this.#rollouts);
     const standing = standingFor(ledger, this.#rollouts[0] ?? '').filter(isByPerson);
-    for (const one of this.#seen.values())
-      if (!standing.some(({ id }) => id === one.id) && !this.#isNamed(one))
+    for (const { decision: one, ends } of this.#seen.values())
+      if (!standing.some(({ id }) => id === one.id) && !this.#isNamed(one) && this.#endsOf(one) === ends)
         world.violate('a decision ends unnamed', decisionText(one, one.subject));
     for (const one of standing) {
-      this.#seen.set(one.id, one);
+      if (!this.#seen.has(one.id)) this.#seen.set(one.id, { decision: one, ends: this.#endsOf(one) });
       world.reached.add(`a decision stands: ${one.kind}`);
     }
+  }
+
+  /** A cluster that ends takes its decisions along. NaN while it is recording its end. */
+  #endsOf({ subject }: Decision): number {
+    const cluster = `cluster/${subject.split('/')[1]}`;
+    return this.isEnding(cluster) ? NaN : (this.#server.ends.get(cluster) ?? 0);
   }
 
   #isNamed({ id, kind, subject, by }: Decision): boolean {
     if (this.#named.has(id)) return true;
     if (kind === 'paused') return this.#requests.has(`resume ${subject} ${by}`);
-    return kind === 'rolled-back' && this.#requests.has(`cancelRollback ${subject} false`);
+    // A member's cancel ends its cluster's rollback too, and its skip replaces its rollback.
+    const cluster = subject.split('/')[1];
+    const isOfCluster = (request: string): boolean =>
+      request.startsWith(`cancelRollback replica/${cluster}/`) ||
+      request.startsWith(`skip cluster/${cluster} `);
+    return kind === 'rolled-back' && [...this.#requests].some(isOfCluster);
   }
 }

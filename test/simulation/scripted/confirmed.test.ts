@@ -60,7 +60,7 @@ test('no cluster needs attention while the resume of a stop is on its way', asyn
   await fleet.after('c1/n1 fence');
   await fleet.request(prod, 'stop');
   await fleet.pass(minuteMs);
-  await fleet.request(prod, 'resume');
+  await fleet.lift(prod);
   await fleet.until(() => (fleet.status(prod) as FleetStatus).stage !== 'stopped');
   expect((fleet.status(prod) as FleetStatus).clusters[0]?.attention?.kind).toBe('paused');
   expect(headlineOf(fleet, prod)).toBe('In progress');
@@ -76,7 +76,7 @@ test('a member that its own operator rolls back has not failed', async () => {
   const { view } = printed(fleet.server, fleet.status(c1) as ClusterStatus);
   expect(view).toMatchObject({
     headline: { text: 'A member was rolled back' },
-    waiting: { reason: expect.stringContaining('n2: it rolled back: too slow') },
+    waiting: { reason: expect.stringContaining('n2: operator rolled it back: too slow') },
     members: expect.arrayContaining([
       expect.objectContaining({
         member: 'n2',

@@ -40,7 +40,7 @@ function stateOf({ clusters = [], ...given }: Described): FleetState {
   const named = clusters.map((one, n) => ({ cluster: `c${n + 1}`, heardMs: Date.now(), ...one }));
   const state = described({ ...given, clusters: named, startedMs: Date.now() });
   const request = { ...state.request, fleet: 'prod', rolloutId: 'r1', snapshot: 'a digest' };
-  return Object.assign(state, { request });
+  return Object.assign(state, { request, subject: prod });
 }
 
 type Asked = Parameters<FleetLog['accept']>[1];
@@ -280,7 +280,7 @@ describe('a request', () => {
     const { state, sent } = await act(await openFleet(), { decisions: [ann, bob] }, (parts) =>
       requests.fleetRequests.resume.apply(parts.state, given),
     );
-    expect([state.decisions, sent]).toEqual([[bob, ...liftOf(prod, [ann.id], given)], []]);
+    expect([state.decisions, sent]).toEqual([[bob, ...liftOf(prod, [ann.id], given)], ['decide']]);
   });
 
   test('that repeats a signed approval is marked, so that it approves no further wave', async () => {
@@ -400,7 +400,9 @@ test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]'
 test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
-  const args = JSON.parse(continuation(stateOf({ clusters, decisions: [recordOf('paused')], announced: 1 })));
+  const args = JSON.parse(
+    continuation(stateOf({ clusters, decisions: [recordOf('paused')], announced: 1 })),
+  );
   const signalled: string[] = [];
   const { pollers } = fleet.server.activities;
   const poll = pollers.get('');

@@ -1,6 +1,7 @@
 /** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
 import { describe, expect, test } from 'vitest';
 
+import { decisionOf } from '../../../core/decisions/decision.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
 
@@ -278,8 +279,8 @@ test('a cluster’s new workflow sends the pause that its member has not got', a
   const { fleet } = await fleetAfter('stop');
   fleet.server.terminate(run);
   fleet.server.terminate(cluster);
-  const request = { ...pause, operationId: 'unsent' };
-  await fleet.during(keepHold(fleet.control.store, { subject: cluster, id: 'r1', hold: request }));
+  const hold = decisionOf('paused', cluster, { ...pause, operationId: 'unsent' });
+  await fleet.during(keepHold(fleet.control.store, { subject: cluster, id: 'r1', hold }));
   await fleet.resume(cluster);
   await fleet.pass(minuteMs);
   expect(fleet.status(member)).toMatchObject({ paused: true });

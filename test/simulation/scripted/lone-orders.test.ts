@@ -102,7 +102,11 @@ test.each<[string, Setup, string[]]>([
     (state) => decideFinalize(memberOf(state, 'n2'), { by: 'ada' }),
     [],
   ],
-  ['no order for a pause, which its start has', (state) => (state.decisions = [recordOf('paused')]), []],
+  [
+    'no order for a pause, which its start has',
+    (state) => (state.decisions = [recordOf('paused')]),
+    [],
+  ],
   [
     'the rollback that was ordered, also in a pause',
     (state) => {

@@ -9,8 +9,7 @@ const { recordOf } = await import('./lone-rollout.ts');
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { amend } = await import('../../../workflows/cluster/amendment.ts');
 const { holdQuestion } = await import('../../../workflows/cluster/hold-question.ts');
-const { cancelCluster, takeOrder } =
-  await import('../../../workflows/cluster/serving.ts');
+const { cancelCluster, takeOrder } = await import('../../../workflows/cluster/serving.ts');
 const { liftOf } = await import('../../../core/decisions/decision.ts');
 const { isHeld } = await import('../../../workflows/shared/decisions.ts');
 const { HoldCheck } = await import('../../../workflows/shared/hold-check.ts');
@@ -254,11 +253,15 @@ describe('the end of a rollout', () => {
     await rollout.pass(5_000);
     const result = { outcome: 'abandoned', reason: 'workflow cancelled' };
     expect(rollout.run.closing).toMatchObject({ result });
-    expect([rollout.audited, rollout.orders]).toEqual(['start abandon end', []]);
+    const told = ['n1 decide', 'n2 decide', 'n3 decide'];
+    expect([rollout.audited, rollout.orders]).toEqual(['start abandon end', told]);
   });
 
   test.each<[string, Setup]>([
-    ['abandoned', (state) => (edit(state.controls).abandon = { ...recordOf('abandoned'), ...asked })],
+    [
+      'abandoned',
+      (state) => (edit(state.controls).abandon = { ...recordOf('abandoned'), ...asked }),
+    ],
     ['rolled-back', (state) => rollBack(state, null, asked)],
   ])('as %s is changed by no request or cancellation while it is stored', async (outcome, ends) => {
     const rollout = openRollout();

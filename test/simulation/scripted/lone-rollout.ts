@@ -31,7 +31,10 @@ type Fields = Readonly<Record<string, unknown>>;
 type Answer = (request: Fields, host: string) => unknown;
 
 /** Ada's decision about the cluster `kv`, unless another subject is given. */
-export function recordOf<Kind extends DecisionKind>(kind: Kind, subject = 'cluster/kv'): Decision<Kind> {
+export function recordOf<Kind extends DecisionKind>(
+  kind: Kind,
+  subject = 'cluster/kv',
+): Decision<Kind> {
   return { id: kind, kind, subject, by: 'ada', reason: 'asked', atMs: 1 };
 }
 

@@ -138,9 +138,12 @@ describe.each(['cluster', 'fleet'] as const)('a %s whose workflows were lost [OP
     await fleet.request('cluster/c1', 'rollback', { member: 'n1' });
     await fleet.waits('cluster/c1', 'stopped');
     await loseAndResume(fleet, run);
+    await fleet.pass(minuteMs);
+    await fleet.request(run, 'resume');
     await fleet.pass(hourMs);
     expect(fleet.did('stop')).toEqual(members);
-    await fleet.request(run, 'resume');
+    const { decided = [] } = fleet.status('cluster/c1')?.accounts?.[0] ?? {};
+    await fleet.request('cluster/c1', 'resume', { lift: decided.map(({ id }) => id) });
     await fleet.waits(run, 'finalize');
     expect(fleet.did('stop')).toEqual([...members, 'c1/n1']);
   });

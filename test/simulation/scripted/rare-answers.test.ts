@@ -2,6 +2,7 @@
 import { TimeoutFailure } from '@temporalio/common';
 import { describe, expect, test } from 'vitest';
 
+import { decisionOf } from '../../../core/decisions/decision.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import type { PlanAnswer } from '../../../workflows/replica/plan-replica.ts';
@@ -265,8 +266,9 @@ test('a node whose process serves two groups is stopped only with both locks [AV
 
 test('a run that continues from the record keeps its pause, also at a retry of that resume', async () => {
   const fleet = await openFleet();
-  const heldBy = { kind: 'paused', by: 'ann', reason: 'a disk', atMs: fleet.world.nowMs };
-  start(fleet, { heldBy, resumedBy: 'bob', resume: { operationId: 'first', by: 'bob' } });
+  const heldBy = decisionOf('paused', run, { operationId: '1', by: 'operator', reason: 'a disk' });
+  const resume = { operationId: 'first', by: 'bob' };
+  start(fleet, { decisions: [heldBy], resumedBy: 'bob', resume });
   await fleet.waits(run, 'paused');
   await fleet.request(run, 'resume', { operationId: 'first' });
   await fleet.pass(minuteMs);
@@ -278,17 +280,17 @@ test('a run that continues from the record keeps its pause, also at a retry of t
   await fleet.waits(run, 'soak');
 });
 
-test('a queued pause that arrives twice is recorded once, and stays lifted [OPS-20]', async () => {
+test('a queued pause that arrives again stays lifted [OPS-20]', async () => {
   const fleet = await openFleet();
   await fleet.waits(fleet.migrate('c1/n1'), 'soak');
-  const hold = { kind: 'paused', by: 'ann', reason: '', operationId: 'kept', atMs: 1 };
+  const hold = decisionOf('paused', run, { by: 'operator', operationId: 'kept' });
   const send = () => fleet.request(run, 'keptHold', { id: 'of-n1', hold });
   await send();
   await fleet.waits(run, 'paused');
   await fleet.request(run, 'resume');
   await send();
   await fleet.waits(run, 'finalize');
-  expect(fleet.audited(run)).toBe('start cutover pause resume');
+  expect(fleet.audited(run)).toBe('start cutover resume');
 });
 
 describe('a plan', () => {

@@ -82,7 +82,8 @@ describe('a schedule’s run [OPS-13]', () => {
   test.for([
     ['fleet/prod', 'stop', 'skipped'],
     ['cluster/c1', 'pause', 'skipped'],
-    ['fleet/prod', 'stop resume', 'began'],
+    ['fleet/prod', 'stop resume', 'skipped'],
+    ['fleet/prod', 'stop lift', 'began'],
     ['fleet/prod', 'stop abandon', 'began'],
   ] as const)(
     'after a lost rollout whose %s had "%s" is %s [OPS-20]',
@@ -90,7 +91,8 @@ describe('a schedule’s run [OPS-13]', () => {
       const fleet = await openFleet({ finalize: 'manual' });
       fleet.rollOut('fleet');
       await fleet.waits('cluster/c1', 'finalize');
-      for (const request of requests.split(' ')) await fleet.request(name, request);
+      for (const request of requests.split(' '))
+        await (request === 'lift' ? fleet.lift(name) : fleet.request(name, request));
       await fleet.pass(minuteMs);
       fleet.server.loseAll();
       becomeDue(fleet, { overlap: 'skip' });

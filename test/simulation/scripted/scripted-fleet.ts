@@ -191,7 +191,9 @@ export class ScriptedFleet implements AgentObserver {
 
   /** Makes the next start of this single migration undo its abandon. */
   async nameAbandon(workflowId: string): Promise<void> {
-    const situation = await this.during(new Resuming(this.server, this.control).situation(workflowId));
+    const situation = await this.during(
+      new Resuming(this.server, this.control).situation(workflowId),
+    );
     this.lifts = situation?.next?.lift ?? [];
   }
 

@@ -68,6 +68,9 @@ describe('a server that its rollback could not start', () => {
       await fleet.pass(30 * minuteMs);
       expect([starts().length, n1.hasProcess]).toEqual([length, false]);
       expect(servers.texts.filter((text) => text.includes('is down'))).toHaveLength(1);
+      await fleet.request(paused, 'resume');
+      await fleet.until(() => n1.hasProcess);
+      await fleet.pass(5 * minuteMs);
       await fleet.request(run, 'resume');
       await fleet.waits(run, 'finalize');
     },
