@@ -2,6 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 
 import { clusterSubject, idIn } from '../../client/run-names.ts';
+import { withSenders } from '../../client/steering-calls.ts';
 import { clusterRequests } from '../../client/steering-requests.ts';
 import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { assert } from '../../core/errors.ts';
@@ -41,7 +42,7 @@ export function addClusters(app: ApiApp, context: ApiContext): void {
     kind: 'cluster',
     tags,
     params: clusterParamsSchema,
-    requests: clusterRequests,
+    requests: withSenders(clusterRequests, ({ clusters }) => clusters),
     runQuery: rolloutQuerySchema,
     subject: ({ cluster }, rolloutId) => ({ cluster, rolloutId }),
     workflowId: (run) => clusterSubject(run).workflowId,

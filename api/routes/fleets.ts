@@ -1,5 +1,6 @@
 /** Rollouts of fleets. */
 import { fleetSubject, idIn, type FleetRun } from '../../client/run-names.ts';
+import { withSenders } from '../../client/steering-calls.ts';
 import { fleetRequests } from '../../client/steering-requests.ts';
 import { freezesOf } from '../../control/freezes/freeze-coverage.ts';
 import { pinForStart } from '../../control/rollouts/pin-for-start.ts';
@@ -39,7 +40,7 @@ export function addFleets(app: ApiApp, context: ApiContext): void {
     kind: 'fleet',
     tags,
     params: fleetParamsSchema,
-    requests: fleetRequests,
+    requests: withSenders(fleetRequests, ({ fleets }) => fleets),
     runQuery: rolloutQuerySchema,
     subject: ({ fleet }, rolloutId) => ({ fleet, rolloutId }),
     workflowId: (run) => fleetSubject(run).workflowId,

@@ -1,5 +1,6 @@
 /** Migrations of single replicas. */
 import { migrationSubject } from '../../client/run-names.ts';
+import { withSenders } from '../../client/steering-calls.ts';
 import { migrationRequests } from '../../client/steering-requests.ts';
 import type { MigrationRequest } from '../../client/migration-request.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
@@ -46,7 +47,7 @@ export function addMigrations(app: ApiApp, context: ApiContext): void {
     kind: 'migration',
     tags,
     params: replicaParamsSchema,
-    requests: migrationRequests,
+    requests: withSenders(migrationRequests, ({ migrations }) => migrations),
     runQuery: migrationQuerySchema,
     subject: (replica, migrationId) => ({ replica, migrationId }),
     workflowId: (run) => migrationSubject(run).workflowId,

@@ -9,7 +9,11 @@ import {
 import { noteTrigger } from '../../client/schedules/note-trigger.ts';
 import { withItsFreezes } from '../../client/schedules/plan-schedule.ts';
 import { withStored } from '../../client/schedules/stored-settings.ts';
-import { scheduleRequests, type ScheduleRequest } from '../../client/steering-requests.ts';
+import {
+  scheduleRequests,
+  type ScheduleRequest,
+} from '../../client/schedules/schedule-requests.ts';
+import { scheduleRole } from '../../client/steering-requests.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import { settingsText } from '../../core/view/schedule-view.ts';
@@ -313,7 +317,7 @@ function addSteering(app: ApiApp, context: ApiContext): void {
     app.route({
       method,
       url: `/v1/schedules/:schedule${method === 'DELETE' ? '' : `/${name}`}`,
-      config: { role: 'admin' },
+      config: { role: scheduleRole },
       schema: {
         tags,
         summary: summaryOf(does),

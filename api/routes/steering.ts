@@ -5,7 +5,8 @@
 import type { z } from 'zod';
 
 import { idIn } from '../../client/run-names.ts';
-import { type SteeringRequest, type SteeringRequests } from '../../client/steering-requests.ts';
+import { camelCase, type Sender } from '../../client/steering-calls.ts';
+import type { SteeringRequest } from '../../client/steering-requests.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { allows } from '../../core/roles.ts';
 import { steeringSchema } from '../../schemas/http/operation.ts';
@@ -29,7 +30,7 @@ interface SteeredTable<Params extends z.ZodType, Subject> extends Omit<
   Steered<Params>,
   'workflowId'
 > {
-  readonly requests: SteeringRequests<Subject>;
+  readonly requests: Readonly<Record<string, SteeringRequest & Sender<Subject>>>;
   readonly subject: (params: z.output<Params>, id: string | null) => Subject;
   readonly workflowId: (subject: Subject) => string;
 }
@@ -44,7 +45,7 @@ export function addSteering<Params extends z.ZodType, Subject>(
     ...steered,
     workflowId: (params) => workflowId(subject(params, null)),
   });
-  for (const [name, request] of Object.entries<SteeringRequest<Subject>>(requests)) {
+  for (const [name, request] of Object.entries(requests)) {
     add(name, {
       ...request,
       summary: summaryOf(request),
@@ -58,7 +59,7 @@ export function addSteering<Params extends z.ZodType, Subject>(
 export function summaryOf({
   summary,
   description,
-}: Pick<SteeringRequest<never>, 'summary' | 'description'>): string {
+}: Pick<SteeringRequest, 'summary' | 'description'>): string {
   return summary ?? description.replace(/^./, (first) => first.toUpperCase());
 }
 
@@ -127,8 +128,4 @@ export function steering<Params extends z.ZodType>(
       },
     );
   };
-}
-
-function camelCase(name: string): string {
-  return name.replaceAll(/-(.)/g, (_dash, letter: string) => letter.toUpperCase());
 }

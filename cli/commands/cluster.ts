@@ -2,7 +2,8 @@
 
 import type { Clusters, ControlPlane } from '../../client/control-plane.ts';
 import { clusterSubject, idIn, type ClusterRun } from '../../client/run-names.ts';
-import { clusterRequests as requests } from '../../client/steering-requests.ts';
+import { withSenders } from '../../client/steering-calls.ts';
+import { clusterRequests } from '../../client/steering-requests.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -146,6 +147,8 @@ async function finalizeMembers(
   }, finalizePatienceMs);
   return accepted;
 }
+
+const requests = withSenders(clusterRequests, ({ clusters }) => clusters);
 
 const steer = rolloutSteering({
   kind: 'cluster',

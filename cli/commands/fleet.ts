@@ -3,7 +3,8 @@
 import type { ControlPlane } from '../../client/control-plane.ts';
 import { planFleet } from '../../client/fleet-estimate.ts';
 import { fleetSubject, type FleetRun } from '../../client/run-names.ts';
-import { fleetRequests as requests } from '../../client/steering-requests.ts';
+import { withSenders } from '../../client/steering-calls.ts';
+import { fleetRequests } from '../../client/steering-requests.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
@@ -159,6 +160,8 @@ export async function finalize(fleet: string, options: SteerOptions): Promise<vo
   if (options.yes !== true) await confirmName(fleet);
   await steer({ send: finalizeFleet }, goals.finalize)(fleet, options);
 }
+
+const requests = withSenders(fleetRequests, ({ fleets }) => fleets);
 
 const steer = rolloutSteering({
   kind: 'fleet',

@@ -5,7 +5,7 @@ import type { PlanProgress } from '../../client/fleet-estimate.ts';
 import {
   scheduleRequests as requests,
   type ScheduleRequest,
-} from '../../client/steering-requests.ts';
+} from '../../client/schedules/schedule-requests.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';

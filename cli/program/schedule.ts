@@ -1,7 +1,7 @@
 /** `quorumshift schedule`: fleet rollouts that start automatically. */
 import { Option, type Command } from 'commander';
 
-import { scheduleRequests } from '../../client/steering-requests.ts';
+import { scheduleRequests } from '../../client/schedules/schedule-requests.ts';
 import { outputOption, parseListLimit, parseDuration } from '../text/output.ts';
 import { fleetStates } from '../watch/watched-fleet.ts';
 import { onDemand } from './on-demand.ts';

@@ -60,6 +60,7 @@ const resumeOptions = [
 /** How the command line takes each body. */
 const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   plain: [],
+  hold: [],
   resume: resumeOptions,
   fleetResume: [
     ...resumeOptions,
@@ -103,7 +104,7 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   wave: [new Option('--wave <name>', 'refuse unless this is the wave that needs approval')],
 };
 
-export function addSteering<Requests extends SteeringRequests<never>>(
+export function addSteering<Requests extends SteeringRequests>(
   requests: Requests,
   { declare, states, load, options }: SteeredCommands<Requests>,
 ): void {

@@ -1,23 +1,22 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
 import type { ResultOptions } from '../awaited-resume.ts';
-import type { Override } from '../../core/migration/overrides.ts';
-import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { FinalReport } from '../../schemas/http/report.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { Accepted, MigrateClusterResult } from '../../workflows/messages.ts';
+import type { MigrateClusterResult } from '../../workflows/messages.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import type {
   ClusterListing,
   ClusterReportSeen,
   StartedRollout,
 } from '../temporal/cluster-client.ts';
-import type { FinalizeOptions, SkipOptions } from '../temporal/cluster-client.ts';
 import { clusterSubject, type CallOptions, type ClusterRun } from '../run-names.ts';
-import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
+import { clusterRequests } from '../steering-requests.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 import { HttpRuns } from './http-runs.ts';
+import { steeringClass, type SteeringClass } from './http-steering.ts';
 
 /**
  * A request to roll out a cluster through the API. The members always come from the current
@@ -28,13 +27,23 @@ export type PresentClusterRollout = Omit<ClusterRolloutRequest, 'members'> &
 
 type StartCluster = components['schemas']['StartClusterInput'];
 
-export class HttpClusterClient {
+const route = '/v1/clusters/{cluster}';
+
+const Steering: SteeringClass<typeof clusterRequests, ClusterRun> = steeringClass(
+  clusterRequests,
+  route,
+  clusterSubject,
+);
+
+export class HttpClusterClient extends Steering {
   readonly #api: ApiConnection;
   readonly #runs: HttpRuns<ClusterReportSeen, MigrateClusterResult>;
 
   constructor(place: ApiPlace) {
-    this.#api = new ApiConnection(place);
-    this.#runs = new HttpRuns(this.#api, '/v1/clusters/{cluster}');
+    const api = new ApiConnection(place);
+    super(api);
+    this.#api = api;
+    this.#runs = new HttpRuns(api, route);
   }
 
   async start(
@@ -84,104 +93,6 @@ export class HttpClusterClient {
       (query, signal) => this.#api.calls.GET('/v1/clusters', { params: { query }, signal }),
       options,
     );
-  }
-
-  pause(run: ClusterRun, options?: PauseOptions): Promise<Accepted> {
-    const body = options?.reason === undefined ? {} : { reason: options.reason };
-    return this.#api.steer('/v1/clusters/{cluster}/pause', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
-  }
-
-  passGate(
-    run: ClusterRun,
-    pass: { readonly gate: string; readonly reason: string },
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/pass-gate', {
-      ...clusterSubject(run),
-      body: pass,
-      options,
-    });
-  }
-
-  allow(
-    run: ClusterRun,
-    allow: readonly Override[],
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/allow', {
-      ...clusterSubject(run),
-      body: { allow: [...allow] },
-      options,
-    });
-  }
-
-  resume(run: ClusterRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/resume', {
-      ...clusterSubject(run),
-      body: formOf(options),
-      options,
-    });
-  }
-
-  approve(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/approve', { ...clusterSubject(run), options });
-  }
-
-  throttle(
-    run: ClusterRun,
-    bytesPerSecond: number | null,
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    const body = { bytesPerSecond };
-    return this.#api.steer('/v1/clusters/{cluster}/throttle', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
-  }
-
-  skip(run: ClusterRun, member: string, options?: SkipOptions): Promise<Accepted> {
-    const body = { member, ...(options?.departed && { departed: true }) };
-    return this.#api.steer('/v1/clusters/{cluster}/skip', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
-  }
-
-  rollback(
-    run: ClusterRun,
-    given: { readonly member: string | null; readonly reason: string },
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    const body = given;
-    return this.#api.steer('/v1/clusters/{cluster}/rollback', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
-  }
-
-  finalize(run: ClusterRun, options?: FinalizeOptions): Promise<Accepted> {
-    const body = { ...(options?.only && { only: [...options.only] }) };
-    return this.#api.steer('/v1/clusters/{cluster}/finalize', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
-  }
-
-  abandon(run: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {
-    const body = { reason };
-    return this.#api.steer('/v1/clusters/{cluster}/abandon', {
-      ...clusterSubject(run),
-      body,
-      options,
-    });
   }
 }
 

@@ -1,26 +1,24 @@
 /** Starts, watches and steers migrations through the HTTP API. */
 import type { ResultOptions } from '../awaited-resume.ts';
-import type { ProofName } from '../../activities/contract.ts';
 import type { ReplicaName } from '../../core/ids.ts';
-import type { Override } from '../../core/migration/overrides.ts';
-import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { FinalReport } from '../../schemas/http/report.ts';
-import type { Accepted, MigrateReplicaResult } from '../../workflows/messages.ts';
+import type { MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
-  AcceptedLoss,
   MigrationListing,
   MigrationReport,
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
 import { migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
-import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
+import { migrationRequests } from '../steering-requests.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 import { HttpRuns } from './http-runs.ts';
+import { steeringClass, type SteeringClass } from './http-steering.ts';
 
 type StartMigration = components['schemas']['StartMigrationInput'];
 
@@ -31,13 +29,23 @@ type StartMigration = components['schemas']['StartMigrationInput'];
 export type HttpMigrationRequest = Omit<MigrationRequest, 'host' | 'source' | 'target'> &
   Partial<Pick<MigrationRequest, 'host' | 'source' | 'target'>>;
 
-export class HttpMigrationClient implements Migrations {
+const route = '/v1/migrations/{cluster}/{member}';
+
+const Steering: SteeringClass<typeof migrationRequests, MigrationRun> = steeringClass(
+  migrationRequests,
+  route,
+  migrationSubject,
+);
+
+export class HttpMigrationClient extends Steering implements Migrations {
   readonly #api: ApiConnection;
   readonly #runs: HttpRuns<MigrationReport, MigrateReplicaResult>;
 
   constructor(place: ApiPlace) {
-    this.#api = new ApiConnection(place);
-    this.#runs = new HttpRuns(this.#api, '/v1/migrations/{cluster}/{member}');
+    const api = new ApiConnection(place);
+    super(api);
+    this.#api = api;
+    this.#runs = new HttpRuns(api, route);
   }
 
   async start(
@@ -108,107 +116,6 @@ export class HttpMigrationClient implements Migrations {
       (query, signal) => this.#api.calls.GET('/v1/migrations', { params: { query }, signal }),
       options,
     );
-  }
-
-  pause(run: MigrationRun, options?: PauseOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/pause', {
-      ...migrationSubject(run),
-      body: options?.reason === undefined ? {} : { reason: options.reason },
-      options,
-    });
-  }
-
-  passGate(
-    run: MigrationRun,
-    pass: { readonly gate: string; readonly reason: string },
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/pass-gate', {
-      ...migrationSubject(run),
-      body: pass,
-      options,
-    });
-  }
-
-  allow(
-    run: MigrationRun,
-    allow: readonly Override[],
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/allow', {
-      ...migrationSubject(run),
-      body: { allow: [...allow] },
-      options,
-    });
-  }
-
-  resume(run: MigrationRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/resume', {
-      body: formOf(options),
-      ...migrationSubject(run),
-      options,
-    });
-  }
-
-  approve(run: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
-    const body = { proof: { ...proof } };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/approve', {
-      ...migrationSubject(run),
-      body,
-      options,
-    });
-  }
-
-  throttle(
-    run: MigrationRun,
-    bytesPerSecond: number | null,
-    options?: OperationOptions,
-  ): Promise<Accepted> {
-    const body = { bytesPerSecond };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/throttle', {
-      ...migrationSubject(run),
-      body,
-      options,
-    });
-  }
-
-  rollback(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
-    const body = { reason };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/rollback', {
-      ...migrationSubject(run),
-      body,
-      options,
-    });
-  }
-
-  cancelRollback(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
-    const body = { reason };
-    const resource = '/v1/migrations/{cluster}/{member}/cancel-rollback';
-    return this.#api.steer(resource, { ...migrationSubject(run), body, options });
-  }
-
-  accept(run: MigrationRun, body: AcceptedLoss, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/accept', {
-      ...migrationSubject(run),
-      body,
-      options,
-    });
-  }
-
-  finalize(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/finalize', {
-      ...migrationSubject(run),
-      options,
-    });
-  }
-
-  abandon(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
-    const body = { reason };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/abandon', {
-      ...migrationSubject(run),
-      body,
-      options,
-    });
   }
 }
 

@@ -16,7 +16,10 @@ import { isRunReport } from './own-responses.ts';
 /** One route's type stands in for all. */
 const anyRoute = '/v1/fleets/{fleet}';
 
-type Route = '/v1/migrations/{cluster}/{member}' | '/v1/clusters/{cluster}' | typeof anyRoute;
+export type RunRoute =
+  | '/v1/migrations/{cluster}/{member}'
+  | '/v1/clusters/{cluster}'
+  | typeof anyRoute;
 
 type AnyReport = RunReport<unknown> &
   Partial<Readonly<Record<RunSubject['idName'], string | null>>>;
@@ -25,7 +28,7 @@ export class HttpRuns<Report extends AnyReport, Result> {
   readonly #api: ApiConnection;
   readonly #route: typeof anyRoute;
 
-  constructor(api: ApiConnection, route: Route) {
+  constructor(api: ApiConnection, route: RunRoute) {
     this.#api = api;
     this.#route = route as typeof anyRoute;
   }

@@ -21,6 +21,7 @@ import {
 
 export const steeringBodies = {
   plain: mayReasonSchema,
+  hold: mayReasonSchema,
   resume: resumeSchema,
   fleetResume: resumeSchema.extend({
     clusters: z

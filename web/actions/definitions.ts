@@ -1,6 +1,13 @@
 /** What may be requested of a migration or rollout: what it does, who may, and by which command. */
 import type { ComponentChildren } from 'preact';
 
+import {
+  clusterRequests,
+  fleetRequests,
+  migrationRequests,
+  scheduleRole,
+  type SteeringRequests,
+} from '../../client/steering-requests.ts';
 import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
 import type { Situation } from '../../core/situation/situation.ts';
@@ -62,9 +69,8 @@ export interface ActionContext {
   readonly loses?: string;
 }
 
-export interface Action {
+interface Wording {
   readonly label: string;
-  readonly role: Role;
   /** What it does. */
   readonly says: string;
   /** The same under a policy that deletes the sources. */
@@ -80,23 +86,24 @@ export interface Action {
   readonly isDangerous?: true;
 }
 
-const resume: Action = {
+export interface Action extends Wording {
+  readonly role: Role;
+}
+
+const resume: Wording = {
   label: 'Resume',
-  role: 'operate',
   says: 'Lifts every pause or stop, and retries what failed.',
   isMain: true,
 };
-const throttle: Action = {
+const throttle: Wording = {
   label: 'Throttle',
-  role: 'operate',
   says: 'Limits the rate of each replica’s copies and comparisons.',
   asks: 'rate',
 };
 
-function acceptance(loss: Loss): Action {
+function acceptance(loss: Loss): Wording {
   return {
     label: `Accept ${loss}`,
-    role: 'approve',
     says: `The migration continues, and will ${losses[loss]}.`,
     reason: 'required',
     loses: 'If you can mount the disk or restore its files, do that and resume instead.',
@@ -105,45 +112,39 @@ function acceptance(loss: Loss): Action {
 
 const finalizes = 'You cannot roll back afterwards.';
 
-const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> = {
+const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Wording>>>> = {
   replica: {
     approve: {
       label: 'Approve cutover',
-      role: 'approve',
       says: 'The replica switches to its new storage. You can roll back until it is finalized.',
       isMain: true,
     },
     resume,
     pause: {
       label: 'Pause',
-      role: 'operate',
       says: 'Stops before the next step. Copies are suspended immediately.',
     },
     throttle,
     rollback: {
       label: 'Roll back',
       isDangerous: true,
-      role: 'approve',
       says: 'The replica returns to its old storage, with everything written since the cutover. Nothing is lost.',
       reason: 'required',
     },
     'rollback --cancel': {
       label: 'Cancel rollback',
       isDangerous: true,
-      role: 'approve',
       says: 'The replica stays on the new storage, provided that it has lost no data.',
       reason: 'required',
     },
     'resume --allow reverted-machine': {
       label: 'Continue on the reverted machine',
-      role: 'approve',
       says: 'The migration continues from what the machine has now, and repeats its checks and its soak.',
       loses: 'The writes that the node has acknowledged since the snapshot are missing there.',
     },
     ...Object.fromEntries(lossNames.map((loss) => [`accept ${loss}`, acceptance(loss)])),
     complete: {
       label: 'Finalize',
-      role: 'approve',
       says: 'The old storage is moved aside.',
       saysIfDeleting: 'The old storage is deleted.',
       loses: finalizes,
@@ -151,7 +152,6 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     abandon: {
       label: 'Abandon',
       isDangerous: true,
-      role: 'approve',
       says: 'Ends the workflow and leaves the machine unchanged. Resume continues the migration.',
       reason: 'required',
     },
@@ -159,41 +159,35 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
   cluster: {
     approve: {
       label: 'Approve cutovers',
-      role: 'approve',
       says: 'The members switch to their new storage one at a time, the leader last.',
       isMain: true,
     },
     resume,
     pause: {
       label: 'Pause',
-      role: 'operate',
       says: 'Starts no further step. Copies are suspended immediately.',
     },
     throttle,
     skip: {
       label: 'Skip a member',
-      role: 'approve',
       says: 'The rollout continues without a member that is not in progress.',
       asks: 'part',
     },
     'skip --departed': {
       label: 'Give up a member',
       isDangerous: true,
-      role: 'approve',
       says: 'The rollout continues without a member that has left the Raft configuration or was rebuilt. Its copies are not deleted.',
       asks: 'part',
     },
     rollback: {
       label: 'Roll back',
       isDangerous: true,
-      role: 'approve',
       says: 'Members return to their old storage, the most recent first. No write is lost.',
       asks: 'part-or-all',
       reason: 'required',
     },
     complete: {
       label: 'Finalize',
-      role: 'approve',
       says: 'The old storage of these members is moved aside.',
       saysIfDeleting: 'The old storage of these members is deleted.',
       loses: finalizes,
@@ -201,7 +195,6 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     abandon: {
       label: 'Abandon',
       isDangerous: true,
-      role: 'approve',
       says: "Ends the rollout and leaves a mixed cluster. Its members' migrations continue independently.",
       reason: 'required',
     },
@@ -210,39 +203,33 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     stop: {
       label: 'Emergency stop',
       isDangerous: true,
-      role: 'operate',
       says: 'Nothing new starts, and everything in progress pauses within seconds, until you resume.',
       reason: 'required',
     },
     approve: {
       label: 'Approve next wave',
-      role: 'approve',
       says: 'The clusters of the next wave start.',
       isMain: true,
     },
     resume,
     pause: {
       label: 'Pause',
-      role: 'operate',
       says: 'Starts no further step. Copies are suspended immediately.',
     },
     throttle,
     skip: {
       label: 'Skip a cluster',
-      role: 'approve',
       says: 'Skips a cluster that has not started or has failed.',
       asks: 'part',
     },
     rollback: {
       label: 'Roll back',
       isDangerous: true,
-      role: 'approve',
       says: 'Every cluster that is not finalized rolls back, the most recent first. No write is lost.',
       reason: 'required',
     },
     complete: {
       label: 'Finalize',
-      role: 'approve',
       says: 'The old storage of these clusters is moved aside.',
       saysIfDeleting: 'The old storage of these clusters is deleted.',
       loses: finalizes,
@@ -250,7 +237,6 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     abandon: {
       label: 'Abandon',
       isDangerous: true,
-      role: 'approve',
       says: 'Ends the rollout. No further cluster starts, and those that have started continue independently.',
       reason: 'required',
     },
@@ -258,18 +244,15 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
   schedule: {
     pause: {
       label: 'Pause',
-      role: 'admin',
       says: 'Starts no further run, and drops one that waits. A rollout that has begun continues.',
     },
-    resume: { label: 'Resume', role: 'admin', says: 'Starts scheduled runs again.', isMain: true },
+    resume: { label: 'Resume', says: 'Starts scheduled runs again.', isMain: true },
     trigger: {
       label: 'Run now',
-      role: 'admin',
       says: 'Starts a run. During another rollout of the fleet, the run is skipped or waits.',
     },
     delete: {
       label: 'Delete',
-      role: 'admin',
       says: 'Deletes the schedule. A rollout that it has started continues.',
       loses: 'You would have to create it again.',
     },
@@ -290,8 +273,16 @@ export function isDangerous(action: Action): boolean {
   return action.isDangerous === true || action.loses !== undefined;
 }
 
+const requests: Readonly<Record<Exclude<SubjectKind, 'schedule'>, SteeringRequests>> = {
+  replica: migrationRequests,
+  cluster: clusterRequests,
+  fleet: fleetRequests,
+};
+
 export function actionOf({ kind }: Subject, name: string): Action | undefined {
-  return actions[kind][name];
+  const wording = actions[kind][name];
+  const role = kind === 'schedule' ? scheduleRole : requests[kind][routeOf(name)]?.role;
+  return wording && role && { ...wording, role };
 }
 
 /** The name of an action's request in the API. */

@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { HttpScheduleClient } from '../../../client/http/http-schedule-client.ts';
 import { createSchedule, updateSchedule } from '../../../client/schedules/edit-schedule.ts';
 import { rolloutsFor, type Editor } from '../../../client/schedules/pinning.ts';
-import { scheduleRequests } from '../../../client/steering-requests.ts';
+import { scheduleRequests } from '../../../client/schedules/schedule-requests.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { assert, QuorumshiftError } from '../../../core/errors.ts';
