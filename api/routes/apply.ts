@@ -1,7 +1,13 @@
 /** Applies a fleet's file: its inventory, its schedules and its freezes (OPS-26). */
 import pLimit from 'p-limit';
 
-import { carryOut, planApply, previewOf, type ApplyPlan } from '../../client/apply/apply-file.ts';
+import {
+  carryOut,
+  freezingOf,
+  planApply,
+  previewOf,
+  type ApplyPlan,
+} from '../../client/apply/apply-file.ts';
 import { exclusively } from '../../control/store/exclusive-work.ts';
 import { fail } from '../../core/errors.ts';
 import {
@@ -59,9 +65,11 @@ export function addApply(app: ApiApp, context: ApiContext): void {
         };
         if (request.query.dryRun === 'true') return previewOf(await checked());
         const applied = await inTurn(() =>
-          exclusively(context.store, { key: 'apply', waitMs }, async (isAlone) =>
-            carryOut(await checked(), { file, role, isAlone }),
-          ),
+          exclusively(context.store, { key: 'apply', waitMs }, async (isAlone) => {
+            const plan = await checked();
+            const done = await carryOut(plan, { file, role, isAlone });
+            return { ...done, ...(await freezingOf(plan)) };
+          }),
         );
         if (applied === null) throw fail('apply.busy', { file });
         return applied;

@@ -56,7 +56,7 @@ export function addFreezes(app: ApiApp, { store, temporal, changes, metrics }: A
       const id = freezeIdOf(operationIdFor(request));
       const by = identityOf(principalOf(request));
       const freeze = await plannedFreeze(store, request.body, { id, by });
-      const run = async () => freezeEffect(store, temporal, await putFreeze(store, freeze));
+      const run = async () => freezeEffect(store, temporal, await putFreeze(store, freeze), id);
       return changes.take(request, reply, () => ({
         action: 'freeze.create',
         subject: `freeze/${id}`,

@@ -5,11 +5,13 @@ import { readStandardInput, readText, unreadableFile } from '../../schemas/parsi
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { appliedText } from '../text/applied-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
+import { untilFrozen } from '../watch/until-frozen.ts';
 
 interface ApplyOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
   readonly prune?: boolean;
   readonly allowEmpty?: boolean;
+  readonly wait?: boolean;
   readonly output: OutputFormat;
 }
 
@@ -31,6 +33,7 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
   print(options.output, { t: 'apply', file, dryRun, ...applied }, () =>
     appliedText(applied, dryRun),
   );
+  if (applied.freezing) await untilFrozen(api.freezes, applied.freezing, options);
   if (dryRun && applied.changes.length > 0) process.exitCode = exitCodes.differences;
   else if (applied.warnings.length > 0) process.exitCode = exitCodes.needsOperator;
 }

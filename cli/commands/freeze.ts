@@ -16,6 +16,7 @@ import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
 import { oneLine, print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
+import { untilFrozen } from '../watch/until-frozen.ts';
 
 interface FreezeOptions extends ConnectionOptions {
   readonly output: OutputFormat;
@@ -24,6 +25,7 @@ interface FreezeOptions extends ConnectionOptions {
 interface CreateOptions extends FreezeOptions, Omit<CreateFreeze, 'labels' | 'cluster'> {
   readonly cluster?: readonly string[];
   readonly all?: boolean;
+  readonly wait?: boolean;
   readonly label?: readonly string[];
 }
 
@@ -56,11 +58,12 @@ export async function create(options: CreateOptions): Promise<void> {
     const results = await pLimit(createdAtOnce).map(scopes, (scope) =>
       freezes.create({ ...request, ...scope }).catch((error: unknown) => ({ error })),
     );
-    for (const created of results) {
-      if ('error' in created) continue;
-      print(options.output, { t: 'freeze', ...created }, () => createdText(created));
-    }
+    const created = results.flatMap((one) => ('error' in one ? [] : one));
+    for (const one of created)
+      print(options.output, { t: 'freeze', ...one }, () => createdText(one));
     for (const result of results) if ('error' in result) throw result.error;
+    const waitMs = Math.max(...created.map((one) => one.waitMs));
+    await untilFrozen(freezes, { ids: created.map(({ freeze }) => freeze.id), waitMs }, options);
   } finally {
     await client?.connection.close();
   }

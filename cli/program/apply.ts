@@ -15,6 +15,7 @@ export function addCommands(program: Command): void {
     .option('--dry-run', 'only show the differences, and what the changed schedules would do')
     .option('--prune', 'also delete what an earlier apply has declared, and this file does not')
     .option('--allow-empty', 'prune even if the file declares no schedule, or no cluster')
+    .option('--no-wait', 'return before a new freeze is in effect, which may take 75 seconds')
     .addOption(outputOption())
     .addHelpText(
       'after',

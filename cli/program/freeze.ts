@@ -37,6 +37,7 @@ export function addCommands(program: Command): void {
     .option('--from <time>', 'start, such as 2027-11-25 or 2027-11-25T18:00; by default now')
     .option('--until <time>', 'end; a date includes that day; by default until it is lifted')
     .option('--time-zone <name>', 'zone of --from and --until; by default UTC')
+    .option('--no-wait', 'return before the freeze is in effect, which may take 75 seconds')
     .addHelpText('after', `\nExamples:\n  ${incident}\n  ${dates}`)
     .action(run(({ create }) => create));
   connected('list')

@@ -7,11 +7,12 @@ import { auditedChange } from '../../control/audit/audited-change.ts';
 import { Coverage } from '../../core/migration/inventory-coverage.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { fail, messageOf } from '../../core/errors.ts';
-import { withFreezes } from '../../core/migration/freezes.ts';
+import { withFreezes, type Freeze } from '../../core/migration/freezes.ts';
 import type { Role } from '../../core/roles.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { Applied, AppliedChange } from '../../schemas/http/apply.ts';
 import type { FollowedSchedule } from '../../schemas/http/inventory.ts';
+import { freezeWait } from '../freezes/freeze-wait.ts';
 import { followInventory, planFollowing } from '../schedules/follow-inventory.ts';
 import { planFreezes } from './apply-freezes.ts';
 import { planInventory } from './apply-inventory.ts';
@@ -22,6 +23,7 @@ export interface ApplyPlan extends Planning {
   readonly problems: ApplyProblem[];
   readonly steps: readonly ApplyStep[];
   readonly inventory: DeclaredInventory;
+  readonly freezes: readonly Freeze[];
 }
 
 /** Changes nothing. The steps may be carried out only if there are no problems. */
@@ -32,7 +34,7 @@ export async function planApply(
   const planning: Planning = { ...given, notes: [], problems: [] };
   const { inventory, steps } = await planInventory(planning, file.inventory);
   const coverage = new Coverage(inventory.clusters);
-  const { creations, lifts, open } = await planFreezes(planning, file.freezes, coverage);
+  const { creations, lifts, declared, open } = await planFreezes(planning, file.freezes, coverage);
   const freezesOf = (clusters: readonly string[]) => {
     const positionsOf = coverage.positionsIn(clusters);
     return withFreezes([...open.values()].filter((one) => positionsOf(one).length > 0));
@@ -46,6 +48,7 @@ export async function planApply(
   return {
     ...planning,
     inventory,
+    freezes: declared,
     steps: [...creations, ...steps, ...puts, ...deletions, ...lifts],
   };
 }
@@ -86,6 +89,15 @@ export async function carryOut(
     }
   }
   return resultOf(plan, await followInventory(editor));
+}
+
+/** Also waits for the freezes of an earlier apply, whose command may have been interrupted. */
+export async function freezingOf(plan: ApplyPlan): Promise<Pick<Applied, 'freezing'>> {
+  const { editor, freezes, steps } = plan;
+  const isNew = ({ id }: Freeze): boolean =>
+    steps.some(({ line }) => line.subject === `freeze/${id}`);
+  const wait = await freezeWait(editor, freezes, isNew);
+  return wait.waitMs === 0 ? {} : { freezing: { ...wait, ids: freezes.map(({ id }) => id) } };
 }
 
 function changesOf(steps: readonly ApplyStep[]): AppliedChange[] {

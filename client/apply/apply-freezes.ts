@@ -27,6 +27,8 @@ import {
 interface FreezePlan {
   readonly creations: ApplyStep[];
   readonly lifts: ApplyStep[];
+  /** The freezes of the file, whether they are stored already or not. */
+  readonly declared: Freeze[];
   /** The standing and the coming freezes after the apply, by id. */
   readonly open: Map<string, Freeze>;
 }
@@ -41,6 +43,7 @@ export async function planFreezes(
   const plan: FreezePlan = {
     creations: [],
     lifts: [],
+    declared: [],
     open: new Map(open.map((one) => [one.id, one])),
   };
   if (declared === null) return plan;
@@ -76,6 +79,7 @@ export async function planFreezes(
     const same = foreign ?? own.find(isSame);
     const replaced = own.filter((one) => one !== same);
     for (const one of replaced) lift(one, 'another has replaced it', same === undefined);
+    plan.declared.push(same ?? freeze);
     if (same !== undefined) return;
     const old = replaced.at(-1);
     const how = old

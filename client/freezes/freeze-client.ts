@@ -56,7 +56,7 @@ export class FreezeClient implements Freezes {
       const line = this.#lineOf('freeze.create', freeze, freezeText(freeze));
       const put = (): Promise<Freeze> => putFreeze(store, freeze);
       const stored = await (freeze.id === author.id ? auditedChange(store, line, put) : put());
-      return freezeEffect(store, this.#options.client ?? null, stored);
+      return freezeEffect(store, this.#options.client ?? null, stored, author.id);
     });
   }
 

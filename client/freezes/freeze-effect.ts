@@ -6,7 +6,7 @@ import pTimeout from 'p-timeout';
 import { coverageOf } from '../../control/freezes/freeze-coverage.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
-import { freezeTakesEffectMs, type Freeze } from '../../core/migration/freezes.ts';
+import type { Freeze } from '../../core/migration/freezes.ts';
 import type { CreatedFreeze } from '../../schemas/http/freeze.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import { storeReader } from '../resume/store-reader.ts';
@@ -15,6 +15,7 @@ import { MigrationClient } from '../temporal/migration-client.ts';
 import { orphanedRuns } from '../temporal/orphaned-runs.ts';
 import { allOf } from '../temporal/run-page.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
+import { freezeWait } from './freeze-wait.ts';
 
 /** Somebody is waiting for the answer, perhaps during an outage of Temporal. */
 const withinMs = 5_000;
@@ -26,18 +27,24 @@ const unanswered = {
   warnings: ['Temporal does not answer. The freeze is stored, and applies when Temporal is back.'],
 };
 
-/** @param client null if Temporal does not answer */
+/**
+ * @param client null if Temporal does not answer
+ * @param id of the freeze that the request would create; it may have found another by its name
+ */
 export async function freezeEffect(
   store: ControlStore,
   client: Client | null,
   freeze: Freeze,
+  id: string,
 ): Promise<CreatedFreeze> {
-  const effectiveMs = Math.max(freeze.fromMs ?? 0, Date.now() + freezeTakesEffectMs);
+  const wait = freezeWait({ store, client }, [freeze], (one) => one.id === id);
   const asked = client?.withDeadline(Date.now() + withinMs, () => downNodes(store, client, freeze));
   const answer = asked?.then((down) => ({ down, warnings: [] })).catch(() => unanswered);
-  const found =
-    answer && (await pTimeout(answer, { milliseconds: withinMs, fallback: () => unanswered }));
-  return { freeze, effectiveMs, ...(found ?? unanswered) };
+  const [effect, found] = await Promise.all([
+    wait,
+    answer && pTimeout(answer, { milliseconds: withinMs, fallback: () => unanswered }),
+  ]);
+  return { freeze, ...effect, ...(found ?? unanswered) };
 }
 
 /** Null if a run that may have stopped a node does not answer. */

@@ -12,7 +12,10 @@ export interface LiftOptions extends OperationOptions {
 }
 
 export interface Freezes {
-  /** Keeps new work from starting in the clusters that it covers. @throws `freeze.invalid` */
+  /**
+   * Keeps new work from starting in the clusters that it covers, once `waitMs` has passed.
+   * @throws `freeze.invalid`
+   */
   create(request: CreateFreeze, options?: OperationOptions): Promise<CreatedFreeze>;
   /** The standing and the coming freezes, oldest first. */
   list(options?: CallOptions): Promise<Freeze[]>;

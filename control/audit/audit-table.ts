@@ -227,6 +227,16 @@ export class AuditTable {
       .toReversed();
   }
 
+  /** The subjects of the single migrations whose last `start` line has no `end` line after it. */
+  unendedMigrations(): string[] {
+    const last = (action: string): string =>
+      `max(CASE action WHEN '${action}' THEN seq ELSE 0 END)`;
+    const [isReplica, values] = anyOf('subject', ['replica'], ['/']);
+    const sql = `SELECT subject FROM audit WHERE ${isReplica} AND action IN ('start', 'end')
+      GROUP BY subject HAVING ${last('start')} > ${last('end')} ORDER BY subject`;
+    return this.#tables.all(sql, ...values).map((row) => text(row, 'subject'));
+  }
+
   /** As {@link latest}, for each of the subjects. */
   latestOfEach(of: { subjects: readonly string[]; actions: readonly string[] }): AuditLine[][] {
     const { subjects, actions } = of;

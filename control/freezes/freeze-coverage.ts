@@ -83,7 +83,7 @@ function merged(first: RunFreeze, all: readonly RunFreeze[]): RunFreeze {
   };
 }
 
-async function pinnedNames(
+export async function pinnedNames(
   { snapshots, rollouts }: Reading,
   scope: Exclude<FreezeScope, { clusters: unknown }>,
 ): Promise<string[]> {

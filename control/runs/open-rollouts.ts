@@ -1,7 +1,7 @@
 /** Finds the rollouts that have not ended, with a few calls to the store for each page of them. */
 import { clusterWorkflowId } from '../../core/ids.ts';
 import type { ControlStore } from '../store/control-store.ts';
-import { pastActions, runPasts } from './run-past.ts';
+import { pastActions, runPasts, type RunPast } from './run-past.ts';
 
 export interface OpenFleet {
   readonly subject: string;
@@ -23,16 +23,8 @@ export interface OpenRollouts {
 const pageSubjects = 100;
 
 export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
-  const all = (await store.runs.subjects()).filter((subject) => !subject.startsWith('replica/'));
-  const ids = new Map<string, string>();
-  for (let from = 0; from < all.length; from += pageSubjects) {
-    const subjects = all.slice(from, from + pageSubjects);
-    const lines = await store.audit.latestOfEach({ subjects, actions: pastActions });
-    for (const [i, subject] of subjects.entries()) {
-      const [past] = runPasts(lines[i] ?? []);
-      if (past?.endedMs === null && !past.isAbandoned) ids.set(subject, past.id);
-    }
-  }
+  const open = await unendedRuns(store, await rolloutSubjects(store));
+  const ids = new Map(open.flatMap((run) => (run.isAbandoned ? [] : [[run.subject, run.id]])));
   const fleets: OpenFleet[] = [];
   for (const [subject, id] of ids)
     if (subject.startsWith('fleet/'))
@@ -40,6 +32,27 @@ export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
   const { clusters = [] } = (await store.inventories.current())?.inventory ?? {};
   const hosts = new Set(clusters.flatMap(({ members }) => members.map(({ host }) => host)));
   return { subjects: [...ids.keys()], fleets, hosts: [...hosts] };
+}
+
+export async function rolloutSubjects({ runs }: ControlStore): Promise<string[]> {
+  return (await runs.subjects()).filter((subject) => !subject.startsWith('replica/'));
+}
+
+/** The newest run of each subject, unless it has ended. An abandoned one has not. */
+export async function unendedRuns(
+  { audit }: ControlStore,
+  all: readonly string[],
+): Promise<(RunPast & { readonly subject: string })[]> {
+  const found = [];
+  for (let from = 0; from < all.length; from += pageSubjects) {
+    const subjects = all.slice(from, from + pageSubjects);
+    const lines = await audit.latestOfEach({ subjects, actions: pastActions });
+    for (const [i, subject] of subjects.entries()) {
+      const [past] = runPasts(lines[i] ?? []);
+      if (past?.endedMs === null) found.push({ ...past, subject });
+    }
+  }
+  return found;
 }
 
 /** @param ids of the open rollouts, by subject */

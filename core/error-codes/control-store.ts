@@ -74,6 +74,12 @@ export const controlStoreErrors = {
     message: 'Cannot create the freeze: {reason}',
     remedy: 'This freeze was not created. Correct the request, and send it again.',
   },
+  'freeze.ended': {
+    ...refused,
+    message: 'Freeze {id} is not in effect, because it was lifted or has ended meanwhile',
+    remedy:
+      'Run "quorumshift audit list --action freeze.lift" to see who has lifted it, and create it again if you need it.',
+  },
   'freeze.not-found': {
     ...refused,
     httpStatus: 404,

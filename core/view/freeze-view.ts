@@ -6,18 +6,23 @@ import { oneLine } from '../text/one-line.ts';
 interface Created {
   readonly freeze: Freeze;
   readonly effectiveMs: number;
+  readonly waitMs: number;
   readonly down: readonly string[] | null;
 }
 
-export function createdFreezeTexts({ freeze, effectiveMs, down }: Created, zone = 'UTC'): string[] {
-  const moment = zonedMomentText(effectiveMs, zone);
+export function createdFreezeTexts(created: Created, zone = 'UTC'): string[] {
   return [
-    freeze.fromMs === effectiveMs
-      ? `It is in effect from ${moment}.`
-      : `It is in effect by ${moment}. Until then, a node that has its permission may still be stopped.`,
-    downText(down),
+    effectText(created, zone),
+    downText(created.down),
     '"migrate" and "recover" do not ask for freezes, and a freeze is no security boundary.',
   ];
+}
+
+function effectText({ freeze, effectiveMs, waitMs }: Created, zone: string): string {
+  const moment = zonedMomentText(effectiveMs, zone);
+  if (freeze.fromMs === effectiveMs) return `It is in effect from ${moment}.`;
+  if (waitMs === 0) return 'It is in effect.';
+  return `It is not in effect until ${moment}, because a node that has its permission may still be stopped.`;
 }
 
 function downText(down: Created['down']): string {

@@ -1,6 +1,7 @@
 /** A request to apply a fleet's file, and what that changes (OPS-26). */
 import { z } from 'zod';
 
+import { freezeWaitSchema } from './freeze.ts';
 import { operationOf } from './operation.ts';
 import { dryRunSchema } from './paging.ts';
 import { differencesSchema, schedulePlanSchema } from './schedule.ts';
@@ -41,6 +42,10 @@ const appliedSchema = z
     changes: z.array(changeSchema).describe('in their order; empty if all is as declared'),
     notes: z.array(z.string()).describe('what is kept or ignored, although the file differs'),
     warnings: z.array(z.string()).describe('the schedules that cannot follow the inventory'),
+    freezing: freezeWaitSchema
+      .extend({ ids: z.array(z.string()) })
+      .exactOptional()
+      .describe('the declared freezes, if one of them is not in effect yet'),
   })
   .meta({ id: 'Applied' });
 

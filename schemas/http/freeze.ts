@@ -45,10 +45,17 @@ export const createFreezeSchema = z
   })
   .meta({ id: 'CreateFreeze' });
 
+export const freezeWaitSchema = z.object({
+  effectiveMs: z.number().describe('no permission to stop or cut over is valid after this time'),
+  waitMs: z
+    .number()
+    .describe('how long the permissions that were given before stay valid; 0 if there are none'),
+});
+
 const createdFreezeSchema = z
   .object({
     freeze: freezeSchema,
-    effectiveMs: z.number().describe('no permission to stop or cut over is valid after this time'),
+    ...freezeWaitSchema.shape,
     down: z
       .array(z.string())
       .nullable()
@@ -76,5 +83,6 @@ export const freezeParamsSchema = z.strictObject({ id: z.string().min(1).max(64)
 export const liftFreezeQuerySchema = z.strictObject({ reason: reasonSchema.exactOptional() });
 
 export type CreateFreeze = z.infer<typeof createFreezeSchema>;
+export type FreezeWait = z.infer<typeof freezeWaitSchema>;
 export type CreatedFreeze = z.infer<typeof createdFreezeSchema>;
 export type LiftedFreeze = z.infer<typeof liftedFreezeSchema>;

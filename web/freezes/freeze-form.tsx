@@ -1,6 +1,6 @@
 /** The form that creates a freeze. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 
 import { periodOf } from '../../core/migration/freeze-period.ts';
 import { hasCode } from '../../core/errors.ts';
@@ -43,7 +43,9 @@ export function FreezeForm(): VNode {
   const stands = freezes.value?.some(({ id }) => id === created?.freeze.id) === true;
   return (
     <Panel title="New freeze">
-      <div role="status">{created !== null && stands && <Confirmation {...created} />}</div>
+      <div role="status">
+        {created !== null && stands && <Confirmation key={created.freeze.id} {...created} />}
+      </div>
       <Fields key={created?.freeze.id} done={setCreated} />
     </Panel>
   );
@@ -52,9 +54,18 @@ export function FreezeForm(): VNode {
 function Confirmation(created: Created): VNode {
   const { freeze, warnings } = created;
   const zone = freezeZone.value;
-  const texts = [zonedFreezeText(freeze, zone), ...createdFreezeTexts(created, zone), ...warnings];
+  const [waitMs, setWaitMs] = useState(created.waitMs);
+  useEffect(() => {
+    const timer = setTimeout(() => setWaitMs(0), waitMs);
+    return () => clearTimeout(timer);
+  }, []);
+  const texts = [
+    zonedFreezeText(freeze, zone),
+    ...createdFreezeTexts({ ...created, waitMs }, zone),
+    ...warnings,
+  ];
   return (
-    <div class={`callout tone-${warnings.length === 0 ? 'done' : 'failed'}`}>
+    <div class={`callout tone-${warnings.length > 0 ? 'failed' : waitMs > 0 ? 'held' : 'done'}`}>
       {texts.map((text) => (
         <p key={text}>{text}</p>
       ))}

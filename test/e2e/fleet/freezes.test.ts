@@ -21,7 +21,7 @@ async function open(shape: Omit<Parameters<typeof FleetEnvironment.create>[0], '
   await fleet.cli('inventory', 'put', fleet.path('inventory.yaml'));
   const freeze = async (...scope: string[]) => {
     const args = ['freeze', 'create', ...scope, '--reason', 'incident 4211', '-o', 'json'];
-    const created: CreatedFreeze = JSON.parse(await fleet.cli(...args));
+    const created: CreatedFreeze = JSON.parse(await fleet.cli(...args, '--no-wait'));
     const { id, createdMs } = created.freeze;
     return {
       ...created,
@@ -269,7 +269,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     await page.getByText('has passed').waitFor();
     await page.getByLabel('Until').fill('2999-01-01');
     await page.getByRole('button', { name: 'Freeze', exact: true }).click();
-    await page.getByText('It is in effect by').waitFor();
+    await page.getByText('It is in effect.').waitFor();
     expect(await accessibilityProblems(page)).toEqual([]);
 
     await fleet.startCluster('kv');

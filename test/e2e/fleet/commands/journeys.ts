@@ -342,7 +342,7 @@ async function openFreezes({ controlDir }: FleetEnvironment): Promise<string[]> 
 
 const freeze: readonly Case[] = [
   {
-    line: 'freeze create --all --reason drill',
+    line: 'freeze create --all --reason drill --no-wait',
     holds: async (fleet) => (await openFreezes(fleet)).length === 1,
   },
   {
@@ -353,7 +353,7 @@ const freeze: readonly Case[] = [
   {
     prepare: (fleet) =>
       writeFile(fleet.path('fleet.yaml'), 'freezes: { sale: { reason: a sale } }'),
-    line: 'apply {root}/fleet.yaml',
+    line: 'apply {root}/fleet.yaml --no-wait',
     needsApi: true,
     holds: async (fleet) => (await openFreezes(fleet)).length === 1,
   },
