@@ -4,6 +4,7 @@ import type { Client } from '@temporalio/client';
 import { describeWorkflow, lenientClient } from '../../activities/control/describe-workflow.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { subjectText } from '../../core/situation/commands.ts';
+import { freezeLifted } from '../../core/temporal/freeze-lifted.ts';
 import { failingTask } from '../temporal/failing-task.ts';
 
 const types = ['migrateFleet', 'migrateCluster', 'migrateReplica', 'groupLease'];
@@ -29,12 +30,18 @@ export class FailingRunWatch {
       const before = this.#found.get(id);
       this.#found.delete(id);
       if (failing === null) continue;
-      const { runId, reason, remedy, needsRelease } = failing;
+      const { runId, reason, remedy, isSlow, needsRelease } = failing;
       this.#found.set(id, runId);
+      // Temporal records the attempt after a signal, which shows a failure that timeouts hide.
+      if (isSlow && before !== runId)
+        await client.workflow
+          .getHandle(id, runId)
+          .signal(freezeLifted)
+          .catch(() => {});
       if (before !== runId) continue;
       await store.notices.put({
         // Later rounds and other workers arrive at the same id, which is sent once.
-        id: `${id}/${runId}/failing/${needsRelease ?? 'replace'}`,
+        id: `${id}/${runId}/failing/${needsRelease ?? (isSlow ? 'slow' : 'replace')}`,
         kind: 'failed',
         subject: id,
         text: `The workflow of ${subjectText(id)} does nothing, because ${reason}. ${remedy}.`,

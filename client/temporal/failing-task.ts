@@ -4,11 +4,13 @@
  *
  * Temporal records only a task's first attempt. The SDK lets the later ones time out, so a history
  * may show no cause, and Temporal then refuses queries. Each signal makes the next attempt a first
- * one again, so the attempts since the last completed task are counted.
+ * one again, so the attempts since the last completed task are counted. Timeouts alone prove no
+ * failure, because a slow machine causes them too, so they get no advice to replace the workflow.
  */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
+import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
 import { releaseOfPoller } from '../../core/ids.ts';
 import { resumeCommand } from '../../core/situation/commands.ts';
 import { oneLine } from '../../core/text/one-line.ts';
@@ -36,6 +38,21 @@ const newestEvents = 250;
 /** How the SDK says that the code does not match the history. */
 const mismatch = /nondetermin|TMPRL1100/i;
 
+/** The SDK fails a task in these words if Temporal was too slow to send its history. */
+const unfetched = /fetching history failed|premature end of stream/i;
+
+/** The server has ended such a task itself, so the workflow's code is not at fault. */
+const causesOfServer: readonly unknown[] = [
+  WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND,
+  WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_FORCE_CLOSE_COMMAND,
+  WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_FAILOVER_CLOSE_COMMAND,
+  WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_RESET_STICKY_TASK_QUEUE,
+  WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_RESET_WORKFLOW,
+];
+
+const slowRemedy =
+  'Check the load and the log of the control worker, and the load of Temporal. The run continues once a task ends in time';
+
 const causeCharacters = 300;
 
 export interface FailingTask {
@@ -43,6 +60,8 @@ export interface FailingTask {
   readonly runId: string;
   readonly reason: string;
   readonly remedy: string;
+  /** No failure is known, and the tasks have only timed out. */
+  readonly isSlow: boolean;
   /** The release in the history, if a connected control worker is older; otherwise null. */
   readonly needsRelease: string | null;
 }
@@ -63,20 +82,21 @@ export async function failingTask(
   if (attempt < failedAttempt && ofQuery === null) return null;
   const workers = await recentPollers(client, { name: taskQueue, kind: 'workflow' });
   if (workers.length === 0) return null;
-  const { failure, release } = await readTasks(client, run);
+  const { failure, release, hasEnded } = await readTasks(client, run);
+  if (hasEnded) return null;
   const cause = failure ?? ofQuery;
-  if (cause === null && (attempt < silentAttempt || Date.now() < sinceMs + silentMs)) return null;
-  const reason =
-    cause === null
-      ? `its workflow task keeps timing out, and a control worker's log may have the cause`
-      : `its workflow task keeps failing: ${oneLine(cause).slice(0, causeCharacters)}`;
+  const isSlow = cause === null;
+  if (isSlow && (attempt < silentAttempt || Date.now() < sinceMs + silentMs)) return null;
+  const reason = isSlow
+    ? 'its workflow task keeps timing out'
+    : `its workflow task keeps failing: ${oneLine(cause).slice(0, causeCharacters)}`;
   const older = workers.filter((one) => isOlder(releaseOfPoller(one) ?? '0', release));
   if (older.length === 0) {
-    const remedy = replacement(run, client.options.namespace);
-    return { workflowId, runId, reason, remedy, needsRelease: null };
+    const remedy = isSlow ? slowRemedy : replacement(run, client.options.namespace);
+    return { workflowId, runId, reason, remedy, isSlow, needsRelease: null };
   }
   const remedy = `Upgrade the control worker ${older.join(' and ')}, because release ${release} has worked on this run. The run then continues`;
-  return { workflowId, runId, reason, remedy, needsRelease: release };
+  return { workflowId, runId, reason, remedy, isSlow, needsRelease: release };
 }
 
 /** Adds the cause and the remedy to the lack of a status, if the run's task keeps failing. */
@@ -89,7 +109,10 @@ export async function explained(
   return failing ? { kind: 'failed', reason: failing.reason, remedy: failing.remedy } : unanswered;
 }
 
-/** Which attempt since the last completed task is pending, and when the first one failed. */
+/**
+ * Which attempt since the last completed task is pending, and when the first one failed. The
+ * description may be older than the history, so it counts only if that has a failure too.
+ */
 async function attemptsOf(
   { workflowService, options: { namespace } }: Client,
   { workflowId, runId, raw }: WorkflowExecutionDescription,
@@ -112,6 +135,7 @@ async function attemptsOf(
     nextPageToken = page.nextPageToken?.length ? page.nextPageToken : null;
     left = completed === -1 && nextPageToken !== null ? left - Math.max(1, events.length) : 0;
   }
+  if (failedMs.length === 0) return { attempt: 1, sinceMs: 0 };
   // The history has the first of the pending task's failures, but no later one.
   const attempt = Math.max(pending, failedMs.length + Math.max(1, pending - 1));
   return { attempt, sinceMs: failedMs.at(-1) ?? 0 };
@@ -120,23 +144,25 @@ async function attemptsOf(
 type ReversePage =
   proto.temporal.api.workflowservice.v1.IGetWorkflowExecutionHistoryReverseResponse;
 
-/** A task that no worker has taken has not failed, nor has one that a late signal has undone. */
+/** A task that no worker has taken has not failed, nor has one that the server has undone. */
 function isFailedTask(event: proto.temporal.api.history.v1.IHistoryEvent): boolean {
   const { workflowTaskFailedEventAttributes: failed, workflowTaskTimedOutEventAttributes: late } =
     event;
   if (late) return late.timeoutType === TimeoutType.TIMEOUT_TYPE_START_TO_CLOSE;
-  return (
-    failed != null &&
-    failed.cause !== WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND
-  );
+  return failed != null && !causesOfServer.includes(failed.cause);
 }
 
 /** The failure since the last completed task, and the newest release that has completed one. */
 async function readTasks(
   client: Client,
   { workflowId, runId }: WorkflowExecutionDescription,
-): Promise<{ readonly failure: string | null; readonly release: string }> {
-  const { events } = await client.workflow.getHandle(workflowId, runId).fetchHistory();
+): Promise<{
+  readonly failure: string | null;
+  readonly release: string;
+  readonly hasEnded: boolean;
+}> {
+  const handle = client.workflow.getHandle(workflowId, runId);
+  const { events } = await handle.fetchHistory();
   let failure: string | null = null;
   let release = '0';
   for (const event of events ?? []) {
@@ -145,9 +171,11 @@ async function readTasks(
     const by = releaseOfPoller(completed?.identity ?? '') ?? '0';
     if (isOlder(release, by)) release = by;
     if (completed) failure = null;
-    if (isFailedTask(event)) failure = failed?.failure?.message || failure;
+    const message = failed?.failure?.message ?? '';
+    if (isFailedTask(event) && !unfetched.test(message)) failure = message || failure;
   }
-  return { failure, release };
+  const present = await describeWorkflow(client, workflowId, runId);
+  return { failure, release, hasEnded: present?.status.name !== 'RUNNING' };
 }
 
 function replacement(

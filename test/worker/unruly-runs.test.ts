@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { failingTask } from '../../client/temporal/failing-task.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
@@ -48,6 +48,40 @@ describe.skipIf(missing('temporal'))('a run', { timeout: timeLimits.journey }, (
       return isHidden ? failingTask(client, described) : null;
     });
     expect(failing.reason).toContain('a bug');
+  });
+
+  test('whose tasks only time out gets no advice to terminate it, nor does one that has ended', async () => {
+    const client = await connectClient(await sharedTemporal());
+    onTestFinished(() => client.connection.close());
+    const { namespace } = client.options;
+    const [name, workflowId] = [randomUUID(), `cluster/${randomUUID()}`];
+    const run = await client.workflow.start('busy', {
+      taskQueue: name,
+      workflowId,
+      workflowTaskTimeout: 1_000,
+    });
+    const poll = () =>
+      client.workflowService.pollWorkflowTaskQueue({
+        namespace,
+        taskQueue: { name },
+        identity: '1@slow (999.0.0)',
+      });
+    // The signal makes Temporal record each attempt.
+    for (let attempt = 0; attempt < 7; attempt += 1) {
+      await poll();
+      await run.signal('news');
+    }
+    const described = await run.describe();
+    const realNow = Date.now;
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 76_000);
+    onTestFinished(() => clock.mockRestore());
+    const slow = await failingTask(client, described);
+    expect(slow).toMatchObject({ isSlow: true, remedy: expect.stringContaining('Check the load') });
+    expect(slow?.remedy).not.toContain('terminate');
+
+    await run.terminate('it ends');
+    const mismatch = { kind: 'failed', reason: 'Nondeterminism' } as const;
+    expect(await failingTask(client, described, mismatch)).toBeNull();
   });
 
   test('that loops ends its worker and is named, before a healthy one is blamed', async () => {
