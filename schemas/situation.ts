@@ -68,10 +68,15 @@ export const situationSchema = z
         subject,
         state: z.enum(['running', 'ended', 'interrupted']),
         cause: z.enum(interruptionCauses).nullable(),
+        termination: authoredSchema.exactOptional().describe('as Temporal has recorded it'),
       }),
     ),
     startedMs: z.number().nullable(),
     ...factFields,
+    unseen: z
+      .array(z.string())
+      .exactOptional()
+      .describe('the replicas whose agents cannot see whether their nodes run'),
     machines: z
       .array(
         z.object({

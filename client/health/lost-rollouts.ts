@@ -1,6 +1,6 @@
-/** Finds the rollouts that were terminated or lost, which no workflow reports (OPS-14). */
+/** Finds the runs that were terminated or lost, which no workflow reports (OPS-14). */
 import type { Notice } from '../../activities/contract.ts';
-import { openRollouts } from '../../control/runs/open-rollouts.ts';
+import { openRollouts, unendedRuns } from '../../control/runs/open-rollouts.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { failedRescueText } from '../../core/migration/machine-notes.ts';
 import { subjectText } from '../../core/situation/commands.ts';
@@ -17,8 +17,25 @@ export async function lostRollouts(
 ): Promise<InterruptedRun[]> {
   const { subjects, fleets } = await openRollouts(store);
   const parts = new Set(fleets.flatMap((fleet) => fleet.parts));
+  return interruptedAmong(
+    sources,
+    subjects.filter((subject) => !parts.has(subject)),
+  );
+}
+
+/** A member's migration is its rollout's to continue and to report. */
+async function lostMigrations(sources: RunSources, store: ControlStore): Promise<InterruptedRun[]> {
+  const open = await unendedRuns(store, await store.audit.unendedMigrations());
+  const subjects = open.flatMap(({ subject, isAbandoned }) => (isAbandoned ? [] : subject));
+  return (await interruptedAmong(sources, subjects)).filter(({ above }) => above === null);
+}
+
+async function interruptedAmong(
+  sources: RunSources,
+  subjects: readonly string[],
+): Promise<InterruptedRun[]> {
   const lost: InterruptedRun[] = [];
-  for (const workflowId of subjects.filter((subject) => !parts.has(subject))) {
+  for (const workflowId of subjects) {
     const run = await findInterrupted(sources, { workflowId });
     if (run !== null && run.cause !== 'abandoned') lost.push(run);
   }
@@ -28,13 +45,17 @@ export async function lostRollouts(
 /** `watched`: it was notified, and a rescue of one of its nodes may still fail. */
 type Seen = 'found' | 'watched' | 'settled';
 
-/** Notifies in the second round that finds a rollout, because a restart by hand takes a moment. */
+/** Notifies in the second round that finds a run, because a restart by hand takes a moment. */
 export class LostRolloutWatch {
   #seen = new Map<string, Seen>();
 
   async look(sources: RunSources, store: ControlStore): Promise<void> {
     const seen = new Map<string, Seen>();
-    for (const run of await lostRollouts(sources, store)) {
+    const lost = [
+      ...(await lostRollouts(sources, store)),
+      ...(await lostMigrations(sources, store)),
+    ];
+    for (const run of lost) {
       // Other workers, and this one after a restart, arrive at the same id.
       const id = `${run.workflowId}/${run.id}/interrupted/${run.startedMs ?? 0}`;
       const before = this.#seen.get(id);
@@ -65,7 +86,8 @@ function adviceOf({ next }: Situation): string {
 }
 
 function noticeOf(run: InterruptedRun, situation: Situation): Notice {
-  const head = `The rollout ${run.id} of ${subjectText(run.workflowId)} is interrupted`;
+  const kind = run.workflowId.startsWith('replica/') ? 'migration' : 'rollout';
+  const head = `The ${kind} ${run.id} of ${subjectText(run.workflowId)} is interrupted`;
   const text = `${head}: ${situationTexts(situation).join('; ')}.${adviceOf(situation)}`;
   return { kind: 'failed', subject: run.workflowId, text };
 }

@@ -37,6 +37,7 @@ export function recordedFacts(
     migration: isInTransition(phase) ? 'in-transition' : 'open',
     isDown: hasProcess === false || isUnstarted || (isNodeDown(mode, phase) && !serves),
     ...(isSilent && { isSilent }),
+    ...(record.seen === 'nothing' && hasProcess === undefined && { isUnseen: true }),
     ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),
     ...(holds && { holds: holds.map((hold) => holdOf(hold, replicaWorkflowId(replica))) }),
     ...(startedMs !== undefined && { startedMs }),

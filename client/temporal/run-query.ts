@@ -3,7 +3,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
+import proto from '@temporalio/proto';
 
+import { authored, type Authored } from '../../core/decisions/decision.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 
@@ -79,4 +81,24 @@ export async function outcomeOfRun(
     .catch(() => null);
   const hasOutcome = typeof result === 'object' && result !== null && 'outcome' in result;
   return hasOutcome && typeof result.outcome === 'string' ? result.outcome : null;
+}
+
+/** Who has terminated the run, and why; undefined if its history cannot be read. */
+export async function terminationOf(
+  { workflowService, options: { namespace } }: Client,
+  { workflowId, runId }: { readonly workflowId: string; readonly runId: string },
+): Promise<Authored | undefined> {
+  const { HistoryEventFilterType: filters } = proto.temporal.api.enums.v1;
+  const answer = await workflowService
+    .getWorkflowExecutionHistory({
+      namespace,
+      execution: { workflowId, runId },
+      historyEventFilterType: filters.HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT,
+    })
+    .catch(() => null);
+  const event = answer?.history?.events?.at(-1);
+  const given = event?.workflowExecutionTerminatedEventAttributes;
+  if (given == null) return undefined;
+  const atMs = Number(event?.eventTime?.seconds) * 1000;
+  return authored({ by: given.identity ?? '', reason: given.reason ?? '' }, atMs);
 }

@@ -24,7 +24,7 @@ import { goneParts, unnoticedMs } from '../resume/report-gone-parts.ts';
 import type { LatestRun, RunSources } from '../resume/run-sources.ts';
 import { idIn } from '../run-names.ts';
 import { hasControlWorker, hasStore } from './recent-pollers.ts';
-import { outcomeOfRun, queryRun } from './run-query.ts';
+import { outcomeOfRun, queryRun, terminationOf } from './run-query.ts';
 
 /** A control worker answers in well under a second. A start and a status work without one. */
 const answerMs = 5_000;
@@ -69,6 +69,7 @@ export class TemporalSources implements RunSources {
       id: idIn(found.memo),
       run,
       outcome: run === 'completed' ? await outcomeOfRun(this.#client, found) : null,
+      termination: run === 'terminated' ? await terminationOf(this.#client, found) : undefined,
       startedMs: found.startTime.getTime(),
       fleet: typeof fleet === 'string' ? fleet : undefined,
       phase: typeof phase === 'string' ? phase : undefined,

@@ -1,6 +1,7 @@
 /** What Temporal, the store and the agents answer about one run, and what that means. Pure. */
 import {
   unknownAbandon,
+  type Authored,
   type Decision,
   type Hold,
   type StandingKind,
@@ -65,6 +66,8 @@ export interface DescribedWorkflow {
   /** Null unless it has completed. */
   readonly outcome: string | null;
   readonly startedMs: number;
+  /** From its history, where the sender has named itself. Nobody has verified that name. */
+  readonly termination?: Authored | undefined;
 }
 
 export interface StoredFacts extends Pick<Account, 'abandon'> {
@@ -84,6 +87,8 @@ export interface RecordedFacts extends Pick<Account, 'holds' | 'isDown' | 'start
   readonly awaitsRescue?: true;
   /** Its node does not answer. An interrupted step may have stopped it without recording that. */
   readonly isSilent?: true;
+  /** Its last probe has found no sign of the node, running or not (SITE-18). */
+  readonly isUnseen?: true;
   readonly notes?: MachineNotes;
 }
 

@@ -1,16 +1,19 @@
 /** A situation in words, the same for every interface and for notifications. Pure. */
 import { decisionText, idsOf, type Decision } from '../decisions/decision.ts';
 import { noteTexts } from '../migration/machine-notes.ts';
-import type { Cause } from './answers.ts';
 import { resumeCommand, subjectText } from './commands.ts';
 import type { Resumed, Situation, StandingHold } from './situation.ts';
 
-const causeTexts: Readonly<Record<Cause, string>> = {
-  terminated: 'its workflow was terminated',
-  abandoned: 'it was abandoned',
-  failed: 'its last workflow has failed',
-  lost: 'Temporal no longer has its workflow',
-};
+/** @param name of the run; null if the sentence before it is about no other one */
+function causeText({ cause, termination }: Situation['runs'][number], name: string | null): string {
+  const workflow = name === null ? 'its workflow' : `the workflow of ${name}`;
+  if (cause === 'abandoned') return `${name ?? 'it'} was abandoned`;
+  if (cause === 'failed') return `${workflow.replace(' ', ' last ')} has failed`;
+  if (cause === 'lost') return `Temporal no longer has ${workflow}`;
+  const { by = '', reason = '', atMs } = termination ?? {};
+  const when = atMs === undefined ? '' : ` (${minuteText(atMs)})`;
+  return `${workflow} was terminated${by && ` by ${by}`}${reason && `: ${reason}`}${when}`;
+}
 
 const storeTexts = {
   silent: 'the control store does not answer, so a pause or a stop may be missing here',
@@ -65,20 +68,30 @@ export function automaticText({ subject, action }: Situation['automatic'][number
 /** One clause for each fact. An abandon comes first, because a resume would undo it. */
 export function situationTexts(situation: Situation): string[] {
   const { subject, runs, holds, decided = [], machines = [], automatic, next } = situation;
-  const { cause = null } = runs.find((one) => one.subject === subject) ?? {};
+  const own = runs.find((one) => one.subject === subject);
+  const cause = own?.cause ?? null;
   const said = (isAbandon: boolean): string[] =>
     holds
       .filter(({ kind }) => (kind === 'abandoned') === isAbandon)
       .map((hold) => standingText(hold, subject));
   const nodes = nodeTexts(situation);
   const others = runs.filter((one) => one.cause !== null && one.cause !== 'abandoned');
-  const names = others.map((one) => subjectText(one.subject));
+  const terminated = others.filter((one) => one !== own && one.termination).slice(0, shownNames);
+  const names = others.flatMap((one) => (terminated.includes(one) ? [] : subjectText(one.subject)));
+  const { down, unchecked, unseen = [] } = situation;
+  const name = subjectText(subject);
+  const namesOther = [...down, ...unchecked, ...unseen].some((one) => one !== name);
+  const calm =
+    unseen.length === 0
+      ? 'it has left no node down'
+      : `nothing shows whether ${listText(unseen)} ${unseen.length === 1 ? 'runs' : 'run'}`;
   return [
     ...said(true),
-    ...(nodes.length === 0 && cause !== null ? ['it has left no node down'] : nodes),
-    ...(cause === null || (cause === 'abandoned' && holds[0]?.kind === cause)
+    ...(nodes.length === 0 && cause !== null ? [calm] : nodes),
+    ...(own?.cause == null || (cause === 'abandoned' && holds[0]?.kind === cause)
       ? []
-      : [causeTexts[cause]]),
+      : [causeText(own, namesOther ? name : null)]),
+    ...terminated.map((one) => causeText(one, subjectText(one.subject))),
     ...(cause === null && names.length > 0 ? [`no workflow runs for ${listText(names)}`] : []),
     ...said(false),
     ...decided.slice(-shownNames).map((one) => standingText(one, subject)),

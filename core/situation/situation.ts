@@ -2,7 +2,7 @@
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
  * to `resume`, the API's check of the role and the notifications take it from here. Pure.
  */
-import { isHold, type Decision, type StandingKind } from '../decisions/decision.ts';
+import { isHold, type Authored, type Decision, type StandingKind } from '../decisions/decision.ts';
 import { isAbove, merged, standingFor } from '../decisions/ledger.ts';
 import type { MachineNotes } from '../migration/machine-notes.ts';
 import { answered, type Account, type Cause, type RunAnswers } from './answers.ts';
@@ -31,12 +31,16 @@ export interface Situation {
     readonly subject: string;
     readonly state: 'running' | 'ended' | 'interrupted';
     readonly cause: Cause | null;
+    /** Who has terminated its workflow, and why. */
+    readonly termination?: Authored;
   }[];
   readonly startedMs: number | null;
   /** The replicas whose nodes the run has stopped, and that do not serve. */
   readonly down: readonly string[];
   /** The replicas whose agents have not answered, and the rollouts whose replicas are unknown. */
   readonly unchecked: readonly string[];
+  /** The replicas whose agents cannot see whether their nodes run. Absent if there are none. */
+  readonly unseen?: readonly string[];
   /** Why the store may have forgotten a hold of an interrupted rollout. */
   readonly store: 'silent' | 'restored' | null;
   /** Abandons come first, and then the holds from the fleet downwards. */
@@ -72,12 +76,14 @@ export function situationOf({ subject, runs }: Answers): Situation {
   const fromTop = [...run.parents, ...withParts];
   const machines = withParts.flatMap(notesOf);
   const decided = decidedOf(subject, fromTop);
+  const unseen = withParts.filter(({ answers }) => answered(answers.record)?.isUnseen).map(nameOf);
   return {
     subject,
     runs: [run, ...run.parents, ...run.parts].flatMap(stateOf),
     startedMs: startedMsOf(run.answers),
     down: withParts.filter(isDown).map(nameOf),
     unchecked: withParts.filter(isUnchecked).map(nameOf),
+    ...(unseen.length > 0 && { unseen }),
     store: fromTop.map(doubtOfStore).find((doubt) => doubt !== null) ?? null,
     holds: [
       ...fromTop.flatMap(({ abandon }) => abandon ?? []),
@@ -131,8 +137,10 @@ function isMigration({ subject }: Run): boolean {
 
 /** Empty for a run that no source knows, such as a member that has not begun. */
 function stateOf({ subject, cause, isRunning, answers }: Run): Situation['runs'] {
-  if (cause !== null) return [{ subject, state: 'interrupted', cause }];
   const { workflow, record, stored } = answers;
+  const termination = cause === 'terminated' ? workflow?.termination : undefined;
+  if (cause !== null)
+    return [{ subject, state: 'interrupted', cause, ...(termination && { termination }) }];
   const isKnown =
     workflow !== null || answered(record)?.migration === 'ended' || answered(stored) !== undefined;
   return isKnown ? [{ subject, state: isRunning ? 'running' : 'ended', cause }] : [];
