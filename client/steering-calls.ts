@@ -147,7 +147,7 @@ type Senders<Requests extends SteeringRequests, Run> = {
   readonly [Name in keyof Requests]: Requests[Name] & Sender<Run, Requests[Name]['body']>;
 };
 
-/** Gives each request a `send` that calls its method. The compiler checks that the client has it. */
+/** Gives each request a `send` that calls its method, which the client's type must have. */
 export function withSenders<Requests extends SteeringRequests, Run>(
   requests: Requests,
   clientOf: (clients: SteeredClients) => SteeringMethods<NoInfer<Requests>, Run> & HasRun<Run>,

@@ -1,7 +1,7 @@
 /**
- * Every request that steers a migration or a rollout. The commands, the API's routes,
- * the HTTP clients' methods and the page's roles are made from these tables. The help and the page
- * load them, so they only name their bodies' schemas.
+ * Every request that steers a migration or a rollout. The commands, the API's routes, the HTTP
+ * clients' methods and the page's roles are made from these tables. The help and the page load
+ * them, so they only name their bodies' schemas.
  */
 import type { Hold } from '../core/decisions/decision.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';

@@ -258,7 +258,9 @@ function addResumeFromRecord(app: ApiApp, context: ApiContext): void {
           digests: [],
           run: async () => {
             const host = body.host ?? (await hostOf(context, replica));
-            return context.clients(by).migrations.resumeFromRecord(replica, { host, lift: body.lift });
+            return context
+              .clients(by)
+              .migrations.resumeFromRecord(replica, { host, lift: body.lift });
           },
         },
       }));

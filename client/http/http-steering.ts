@@ -6,7 +6,7 @@ import type { SteeringRequests } from '../steering-requests.ts';
 import type { ApiConnection } from './api-connection.ts';
 import type { RunRoute } from './http-runs.ts';
 
-/** The connection is an `object`, because its own type would need a package that is not shipped. */
+/** The connection is an `object`, because its own type needs a package that is not shipped. */
 export type SteeringClass<Requests extends SteeringRequests, Run> = new (
   api: object,
 ) => SteeringMethods<Requests, Run>;

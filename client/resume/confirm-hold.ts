@@ -58,7 +58,10 @@ export async function confirmHold(
   const unreached = open.flatMap(({ placed }) => placed ?? []);
   const why = `${unreached.length > 0 ? 'an agent' : 'a workflow'} has not confirmed it in time`;
   const isUnknown = unreached.length === 0 && subject.workflowId.startsWith('replica/');
-  throw keptError(subject, request, { why, unreached: isUnknown ? null : unreached });
+  throw keptError(subject, holdFor(subject, request), {
+    why,
+    unreached: isUnknown ? null : unreached,
+  });
 }
 
 async function untilConfirmed(confirmer: Confirmer, workflowId: string): Promise<Open[]> {

@@ -167,10 +167,10 @@ function notKept({ text }: RunSubject, request: HoldRequest, reason: string): Er
 
 export function keptError(
   { workflowId, text }: RunSubject,
-  hold: Pick<Hold, 'kind'>,
+  hold: Pick<Hold, 'kind' | 'id'>,
   { why, unreached }: { readonly why: string; readonly unreached: readonly PlacedReplica[] | null },
 ): Error {
-  const details = { action: requestText(hold), subject: text, reason: why };
+  const details = { action: requestText(hold), subject: text, reason: why, decision: hold.id };
   const commands = (unreached ?? []).map(
     ({ replica, host }) => `"quorumshift pause --local ${replicaText(replica)}" on ${host}`,
   );

@@ -382,6 +382,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
   'web/live-members.test.ts':
     'Runs the demo. activities/preflight/storage-host-check has the check',
+  'web/pending-requests.test.ts': 'Waits for time-outs. core/view/pending-request has the rules',
   'web/scheduled-runs.test.ts': 'Waits for a cron time. control/run-identity has its decisions',
   'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

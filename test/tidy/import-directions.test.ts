@@ -92,9 +92,10 @@ describe('imports', () => {
     expect([...left.keys()]).toEqual([]);
   });
 
-  test('the web page talks to the API alone: at run time it has core, and how responses are read', () => {
+  test('the web page talks to the API alone: at run time it has core, the table of requests, and how responses are read', () => {
     const wrong = violations(inLayer('web'), (_file, { own, target, typeOnly }) => {
       if (typeOnly || !own) return true;
+      if (target === 'client/steering-requests.ts') return true;
       return ['web', 'core'].includes(layerOf(target) ?? '') || responseReaders.includes(target);
     });
     expect(wrong).toEqual([]);

@@ -1,12 +1,11 @@
 /** The buttons of a migration, rollout or schedule, and the dialog that each of them opens. */
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 
 import { roles } from '../../core/roles.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, Refusal } from '../api.ts';
 import { now } from '../clock.ts';
 import { doubtOf, sources } from '../freshness.ts';
-import { Refused } from '../parts/refused.tsx';
 import { announce } from '../parts/toast.tsx';
 import { grantsText, identity, mayUse } from '../session.ts';
 import { capitalized } from '../wording.ts';
@@ -19,6 +18,7 @@ import {
   type Subject,
 } from './definitions.ts';
 import { ActionDialog } from './dialog.tsx';
+import { QueuedNotice } from './queued-notice.tsx';
 import { shownResume } from './resume.ts';
 import { holdActions } from './run-context.ts';
 
@@ -59,9 +59,6 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
   const isOld = [...sources.value.values()].some(
     (one) => one.isStream && doubtOf(one, now.value) !== null,
   );
-  // A run that can be resumed has taken the hold, or shows it among its facts.
-  const canResume = allowed.includes('resume');
-  useEffect(() => setKept((before) => (before instanceof Refusal ? null : before)), [canResume]);
   if (offered.length === 0 && kept === null && open === null) return null;
   return (
     <div class="actions">
@@ -87,7 +84,9 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
       {missing.length > 0 && permitted !== null && forResume !== null && (
         <small>{missingText(missing.map(({ action }) => action))}</small>
       )}
-      {kept instanceof Refusal && <Refused refusal={kept} />}
+      {kept instanceof Refusal && (
+        <QueuedNotice refusal={kept} context={context} settled={() => setKept(null)} />
+      )}
       {typeof kept === 'string' && (
         <p class="callout tone-held" role="alert">
           {capitalized(kept)}
@@ -99,6 +98,7 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
           name={open.name}
           action={open.action}
           isOutdated={!isOld && !allowed.includes(open.name)}
+          present={context}
           close={() => setOpen(null)}
           kept={setKept}
           done={(answer) => {

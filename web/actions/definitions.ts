@@ -10,8 +10,8 @@ import {
 } from '../../client/steering-requests.ts';
 import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
-import type { Situation } from '../../core/situation/situation.ts';
 import { quoted } from '../../core/text/shell-word.ts';
+import type { KnownRun } from '../../core/view/pending-request.ts';
 import { commandName, deletedAtFinalize } from '../../core/view/run-view.ts';
 import type { GoalShown } from '../parts/goal.tsx';
 
@@ -45,15 +45,12 @@ export interface Given {
   readonly named: Named;
 }
 
-export interface ActionContext {
+export interface ActionContext extends KnownRun {
   readonly subject: Subject;
-  /** What the status allows now. */
-  readonly allowed: readonly string[];
   /** From where to where it migrates, and its policy. */
   readonly goal?: GoalShown;
   /** The command that lets it continue, as in its view. */
   readonly next?: string | null;
-  readonly situation?: Situation | undefined;
   /** Why a hold would delay the effect of this action; null if none would. */
   readonly whyWaits?: (action: string) => string | null;
   /** By action: the members or clusters that may be chosen. */
@@ -92,7 +89,7 @@ export interface Action extends Wording {
 
 const resume: Wording = {
   label: 'Resume',
-  says: 'Lifts every pause or stop, and retries what failed.',
+  says: 'Retries what failed, and lifts your own pause.',
   isMain: true,
 };
 const throttle: Wording = {

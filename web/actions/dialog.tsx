@@ -4,6 +4,7 @@ import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { isKeptCode } from '../../core/decisions/decision.ts';
 import { notDurableText, resumedTexts } from '../../core/situation/sentences.ts';
 import { bytesPerSecondOf } from '../../core/text/written-amounts.ts';
+import { hasTakenEffect, type SentRequest } from '../../core/view/pending-request.ts';
 import { sameStorage } from '../../core/view/rollout-policy.ts';
 import { useChange, useTask } from '../answer.ts';
 import { Refusal, type Schemas } from '../api.ts';
@@ -30,6 +31,8 @@ interface DialogOptions extends ActionContext {
   readonly action: Action;
   /** The run no longer offers the action. */
   readonly isOutdated: boolean;
+  /** The run as it is now. The other fields are from the moment when the dialog opened. */
+  readonly present: ActionContext;
   readonly close: () => void;
   /** The server has accepted the request. */
   readonly done: (answer: string) => void;
@@ -63,9 +66,18 @@ export function ActionDialog(options: DialogOptions) {
   const resume =
     name === 'resume' && situation ? shownResume(subject, action, situation) : undefined;
   const request = resume?.requestOf(given) ?? requestOf(subject, name, given);
+  const [sent, setSent] = useState<SentRequest | null>(null);
+  const isOpenEnded = sent !== null && sending.refusal?.mayPass === true;
+  const isInEffect = isOpenEnded && hasTakenEffect(sent, options, options.present);
+  useEffect(() => {
+    if (!isInEffect) return;
+    close();
+    done('it has taken effect');
+  }, [isInEffect]);
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isWhole || sending.isRunning) return;
+    setSent({ action: name, reason: given.reason, form: resume?.form });
     sending.run(async () => {
       try {
         const { resumed, isDurable } = ((await send(request)).result ?? {}) as Accepted;

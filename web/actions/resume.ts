@@ -1,6 +1,11 @@
 /** The resume that the page sends. It does only what its dialog has said (OPS-16). */
 import { rolloutIdOf } from '../../core/ids.ts';
-import { formOf, resumeCommand, subjectText } from '../../core/situation/commands.ts';
+import {
+  formOf,
+  resumeCommand,
+  subjectText,
+  type ResumeForm,
+} from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
 import { abandonsToUndo, type Situation } from '../../core/situation/situation.ts';
 import { requestOf, type Action, type Given, type Subject } from './definitions.ts';
@@ -10,6 +15,7 @@ interface ShownResume {
   readonly subject: Subject;
   readonly action: Action;
   readonly command: string;
+  readonly form: ResumeForm;
   readonly requestOf: (given: Given) => { readonly path: string; readonly body: object };
 }
 
@@ -23,14 +29,22 @@ export function shownResume(shown: Subject, plain: Action, situation: Situation)
   const lifts = lifted.map((hold) => standingText(hold)).join('; ');
   const name = subjectText(next.subject);
   const undoes = abandonsToUndo(situation).length > 0 ? ` It undoes this: ${lifts}.` : '';
-  const says =
+  const does =
     form.ifInterrupted || undoes !== ''
       ? `Continues ${name}, and keeps every pause or stop.${undoes}`
       : `Retries what failed in ${name}, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
+  const undone = (situation.decided ?? [])
+    .filter(({ id }) => form.lift?.includes(id))
+    .map(
+      (one) =>
+        ` It migrates ${subjectText(one.subject)} again, and so undoes this: ${standingText(one)}.`,
+    );
+  const says = does + undone.join('');
   const label = isOwn ? plain.label : `${plain.label} ${name}`;
   return {
     subject,
     action: { ...plain, label, says, role: next.approval === null ? plain.role : 'approve' },
+    form,
     command: resumeCommand(next.subject, form),
     requestOf: (given) => {
       const { path, body } = requestOf(subject, 'resume', given);
