@@ -81,7 +81,9 @@ describe.skipIf(missing('temporal'))(
       const looks = commandsIn(resuming, 'See what happened');
       const orphans = looks.pop() ?? '';
       for (const look of looks)
-        expect(await shell(look)).toMatch(/kv\/n2 is down; its workflow was terminated.* resume /s);
+        expect(await shell(look)).toMatch(
+          /kv\/n2 is down; (its|the) workflow [^;]*was terminated by .* resume /s,
+        );
       expect(await shell(orphans)).toMatch(/^8 .*fleet prod/s);
       const [check = ''] = scriptsIn(resuming, 'Check that it is over');
       const resumes = commandsIn(resuming, 'Continue the whole run').slice(0, -1);

@@ -170,6 +170,11 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
           .filter((line) => subject === undefined || `${line.subject}/`.startsWith(`${subject}/`)),
       latest: async ({ subject, actions }: { subject: string; actions: string[] }) =>
         latest(subject, actions),
+      unendedMigrations: async () =>
+        [...new Set([...lines.values()].map(({ subject }) => subject))].filter(
+          (one) =>
+            one.startsWith('replica/') && latest(one, ['start', 'end']).at(-1)?.action === 'start',
+        ),
       latestOfEach: async ({ subjects, actions }: { subjects: string[]; actions: string[] }) =>
         subjects.map((subject) => latest(subject, actions)),
     },
