@@ -36,7 +36,7 @@ export class ClusterOperator extends Operator {
   readonly #noticed = new Map<string, { readonly what: string | null; readonly atMs: number }>();
 
   constructor(server: Server, parts: Parts) {
-    super(server, { requested: ignore, leftOut: ignore, stands: ignore });
+    super(server, { requested: ignore, retried: ignore, leftOut: ignore, stands: ignore });
     const { plan, members } = parts;
     this.#server = server;
     this.#world = server.world;

@@ -5,6 +5,7 @@
 import { ApplicationFailure } from '@temporalio/common';
 
 import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
+import { decisionOf, liftOf } from '../../../core/decisions/decision.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { replicaWorkflowId } from '../../../core/ids.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
@@ -53,6 +54,8 @@ export class Operator {
   readonly #model: Judge;
   /** By the reason of the wait. */
   readonly #resumes = new Map<string, number>();
+  /** The ids of the operator's abandons. */
+  readonly #abandons: string[] = [];
   #shown = '';
   #advisedLoss: string | null = null;
   #hasAccepted = false;
@@ -65,12 +68,14 @@ export class Operator {
     this.workflowId = replicaWorkflowId(input.replica);
   }
 
-  /** Starts the migration's workflow. This also stands for `resume --from-record`. */
+  /** Starts the migration's workflow. This also stands for `resume --from-record --lift`. */
   start(): void {
     const input = this.#input;
     const seen = lastSeenIn(this.#server.runOf(this.workflowId)?.received ?? []);
     const site = withSafeguards(warningTerms, this.hasSafeguards ? strictTerms : {});
-    const args = [{ input, inputDigest: inputDigest(input), notifies: true, site, ...seen }];
+    const decisions = liftOf(this.workflowId, this.#abandons, { by: 'operator' });
+    const usual = { input, inputDigest: inputDigest(input), notifies: true };
+    const args = [{ ...usual, site, decisions, ...seen }];
     void this.#server.start({ type: 'migrateReplica', workflowId: this.workflowId, args });
   }
 
@@ -99,6 +104,7 @@ export class Operator {
     const given = { ...by, ...status.view?.proof, loss, allow, bytesPerSecond: null };
     this.#world.note('operator', action);
     this.#world.reached.add(`request ${action}`);
+    if (action === 'abandon') this.#abandons.push(decisionOf('abandoned', this.workflowId, by).id);
     if (action === continuing) this.onContinue();
     if (verb === 'accept') this.#model.accept(loss as Loss);
     this.#hasAccepted ||= verb === 'accept';

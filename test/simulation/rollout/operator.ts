@@ -1,8 +1,9 @@
 /** Operators who may do anything that a status offers, and follow the printed remedies. */
 import { ApplicationFailure } from '@temporalio/common';
 
-import { idsOf, type Hold } from '../../../core/decisions/decision.ts';
+import { idsOf } from '../../../core/decisions/decision.ts';
 import { messageOf } from '../../../core/errors.ts';
+import { ownSituation } from '../../../core/situation/situation.ts';
 import { waitOf } from '../../../core/view/run-view.ts';
 import type {
   Accepted,
@@ -52,10 +53,11 @@ export class Operator {
   readonly #server: Server;
   readonly #world: World;
   readonly #model: Judge;
-  readonly #client: Resuming;
+  readonly #client: Resuming | null;
   readonly #shown = new Map<string, string>();
 
-  constructor(server: Server, model: Judge, client: Resuming) {
+  /** @param client runs the resumes that statuses print */
+  constructor(server: Server, model: Judge, client: Resuming | null = null) {
     this.#client = client;
     this.#server = server;
     this.#world = server.world;
@@ -89,11 +91,9 @@ export class Operator {
     if (status?.actions.includes(action) !== true) return false;
     const proof = 'view' in status ? status.view?.proof : null;
     const by = this.people.length > 1 ? this.#world.pick(this.people) : 'operator';
-    const holds = action === 'resume' ? ownHolds(workflowId, status) : [];
-    const isPlain = holds.every((hold) => hold.kind === 'paused' && hold.by === by);
+    const lift = action === 'resume' ? toName(workflowId, status, by) : undefined;
     const author = { operationId: this.#server.newId(), by, reason: 'simulated' };
-    const named = isPlain ? {} : { lift: idsOf(holds) };
-    const given = { ...author, ...proof, ...subject, ...named, bytesPerSecond: null };
+    const given = { ...author, ...proof, ...subject, lift, bytesPerSecond: null };
     const name = ('view' in status ? updates[action] : null) ?? action;
     const text = `${workflowId}: ${action} ${subject.member ?? ''}`.trimEnd();
     if (this.#world.trace.at(-1)?.endsWith(text) !== true) this.#world.note('operator', text);
@@ -110,7 +110,7 @@ export class Operator {
     } catch (error) {
       // The status offers these if they are possible for some member or cluster.
       const isNamed =
-        action === 'skip' || subject.member !== null || 'clusters' in subject || !isPlain;
+        action === 'skip' || subject.member !== null || 'clusters' in subject || lift !== undefined;
       const isOffered = this.status(workflowId)?.actions.includes(action) === true;
       if (error instanceof ApplicationFailure && isOffered && !isNamed) {
         this.#world.violate('an offered action is refused', `${action}: ${messageOf(error)}`);
@@ -172,8 +172,8 @@ export class Operator {
   /** Runs the resume of a held or interrupted run, sometimes twice. False without one. */
   async #runPrinted(workflowId: string): Promise<boolean> {
     const [world, client] = [this.#world, this.#client];
-    const { next = null } = (await client.situation(workflowId)) ?? {};
-    if (next === null) return false;
+    const { next = null } = (await client?.situation(workflowId)) ?? {};
+    if (client === null || next === null) return false;
     const { subject, command, lift } = next;
     world.note('operator', command);
     this.#model.requested(subject, lift === undefined ? 'approve' : 'resume');
@@ -216,8 +216,14 @@ function remedyOf(status: Parameters<typeof waitOf>[0]): string | undefined {
   return remedies[waitOf(status)?.kind ?? ''];
 }
 
-function ownHolds(workflowId: string, { accounts }: Status): Hold[] {
-  return accounts?.[0]?.holds?.filter(({ subject }) => subject === workflowId) ?? [];
+/** The decisions that a resume of the run must name; undefined if a plain one is enough. */
+function toName(workflowId: string, { accounts = [] }: Status, by: string): string[] | undefined {
+  if (accounts[0]?.holds === undefined) return undefined;
+  const holds = accounts[0].holds.filter(({ subject }) => subject === workflowId);
+  if (holds.some((hold) => hold.kind === 'stopped' || hold.by !== by)) return idsOf(holds);
+  const { next } = ownSituation(accounts);
+  const undoesRollback = next?.subject === workflowId && holds.length === 0 && next.lift?.length;
+  return undoesRollback ? [...(next.lift ?? [])] : undefined;
 }
 
 function kindOf(workflowId: string): string {

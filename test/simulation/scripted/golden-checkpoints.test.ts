@@ -30,8 +30,9 @@ test('a fleet continues from its checkpoints of version 1 [OPS-24]', async () =>
   await fleet.pass(minuteMs);
   expect(fleet.status(run)?.accounts?.[0]?.holds).toMatchObject([{ by: 'ann' }]);
   expect(fleet.status('replica/c1/n1')).toMatchObject({ paused: true, bytesPerSecond: 5_000 });
-  await fleet.request(run, 'resume', { by: 'ann' });
-  await fleet.request('replica/c1/n1', 'resume', { by: 'ann' });
-  await fleet.request(run, 'complete');
+  // The checkpoints remember the ids that the simulated server generates.
+  const ann = { by: 'ann', operationId: 'new' };
+  for (const name of [run, 'replica/c1/n1']) await fleet.request(name, 'resume', ann);
+  await fleet.request(run, 'complete', { operationId: 'last' });
   expect(await fleet.ends(run)).toBe('finalized');
 });

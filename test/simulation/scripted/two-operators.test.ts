@@ -171,13 +171,13 @@ test('a soaking cluster that is terminated continues, although its fleet is over
 });
 
 test('the clusters of an approved wave name the person who has approved it', async () => {
-  const { fleet } = await twoOperators({ approval: 'per-wave' });
+  const { fleet } = await twoOperators({ clusters: 2, approval: 'per-wave' });
   await fleet.waits(run, 'wave-approval');
   await fleet.request(run, 'approve', ann);
-  await fleet.after('c1/n1 probe');
+  await fleet.after('c2/n1 probe');
   const lines = [...fleet.control.auditLog.values()];
   const approvers = lines.flatMap(({ action, subject, by }) =>
-    action.startsWith('approve') && subject === cluster ? by : [],
+    action.startsWith('approve') && subject === 'cluster/c2' ? by : [],
   );
   expect(new Set(approvers)).toEqual(new Set(['ann']));
 });

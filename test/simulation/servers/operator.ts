@@ -28,7 +28,7 @@ export class NotifiedOperator extends Operator {
   readonly #site: Site;
 
   constructor(server: Server, site: Site) {
-    super(server, { requested: ignore, leftOut: ignore, stands: ignore });
+    super(server, { requested: ignore, retried: ignore, leftOut: ignore, stands: ignore });
     this.#server = server;
     this.#site = site;
   }
