@@ -117,7 +117,12 @@ export class NotificationModel {
   /** Whether the notified problem may have ended without an answer, so that its return is news. */
   #mayHaveEnded(run: string, kind: Notice['kind'], { sentMs, atMs }: Sent): boolean {
     const { world, memberStartMs, memberResumedMs, finalizeOrderMs } = this.#server;
+    // The rollout has waited for a member's rollback in between.
+    const hasStoppedServer = [...world.nodes.values()].some(
+      ({ cluster, stoppedMs, isStopped }) => cluster === run && stoppedMs > sentMs && !isStopped,
+    );
     if (kind === 'failed') {
+      if (hasStoppedServer) return true;
       if (memberResumedMs < sentMs && sentMs < memberResumedMs + unheardMs) return true;
       // A rollout repeats an unconfirmed finalize. Just after a resume, that is a second attempt.
       const resumedMs = this.#resumedMs.at(-1) ?? Infinity;
@@ -127,10 +132,6 @@ export class NotificationModel {
     const wasCrossed = atMs < memberStartMs + 1_000;
     const wasFrozen = this.freezes.some(
       ({ untilMs }) => sentMs < untilMs && untilMs <= world.nowMs,
-    );
-    // The rollout has waited for a member's rollback in between.
-    const hasStoppedServer = [...world.nodes.values()].some(
-      ({ cluster, stoppedMs, isStopped }) => cluster === run && stoppedMs > sentMs && !isStopped,
     );
     const hasLasted = world.nowMs >= sentMs + lastingMs;
     return kind === 'waiting' && (wasCrossed || wasFrozen || hasStoppedServer || hasLasted);

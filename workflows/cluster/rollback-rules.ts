@@ -97,7 +97,9 @@ function inTurn(
     if (risk !== null) return (risk.do === 'wait' && untilRepaired(state, member)) || risk;
   }
   if (isStuck(state, member, nowMs)) {
-    const reason = `${member.spec.member} cannot roll back: ${member.reason ?? ''}`;
+    const isBack = member.report?.outcome === 'rolled-back';
+    const did = isBack ? 'has rolled back after a failure' : 'cannot roll back';
+    const reason = `${member.spec.member} ${did}: ${member.reason ?? ''}`;
     return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
   }
   return goBack(member, member.back, nowMs);
