@@ -44,10 +44,15 @@ export class StandingDecisions {
     const ledger = await readDecisions(this.#control.store, 'r1', this.#rollouts);
     const standing = standingFor(ledger, this.#rollouts[0] ?? '').filter(isByPerson);
     for (const { decision: one, ends } of this.#seen.values())
-      if (!standing.some(({ id }) => id === one.id) && !this.#isNamed(one) && this.#endsOf(one) === ends)
+      if (
+        !standing.some(({ id }) => id === one.id) &&
+        !this.#isNamed(one) &&
+        this.#endsOf(one) === ends
+      )
         world.violate('a decision ends unnamed', decisionText(one, one.subject));
     for (const one of standing) {
-      if (!this.#seen.has(one.id)) this.#seen.set(one.id, { decision: one, ends: this.#endsOf(one) });
+      if (!this.#seen.has(one.id))
+        this.#seen.set(one.id, { decision: one, ends: this.#endsOf(one) });
       world.reached.add(`a decision stands: ${one.kind}`);
     }
   }

@@ -56,10 +56,7 @@ export function fleetCheckpoint(run: EarlierRun): FleetCheckpoint {
     decisions: standingHolds(run, earlier, fleetWorkflowId(fleet)),
     failed: failedClusters(run, earlier, resumedAt),
     approvedWaves: approvedWaves(run, earlier),
-    inbox: [
-      ...unstored(run, requests),
-      ...namelessHolds(run, earlier, resumedAt),
-    ],
+    inbox: [...unstored(run, requests), ...namelessHolds(run, earlier, resumedAt)],
   };
 }
 
