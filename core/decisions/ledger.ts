@@ -23,7 +23,8 @@ function reaches({ subject }: Decision, run: string): boolean {
  */
 export function merged(...copies: readonly (Ledger | undefined)[]): Decision[] {
   const all = copies.flatMap((copy) => copy ?? []).toSorted(inOrder);
-  const distinct = [...new Map(all.toReversed().map((one) => [one.id, one])).values()].toReversed();
+  const seen = new Set<string>();
+  const distinct = all.filter(({ id }) => !seen.has(id) && seen.add(id));
   const enders = distinct.filter(({ ends }) => ends !== undefined);
   return distinct.filter(
     (one) =>
@@ -32,12 +33,13 @@ export function merged(...copies: readonly (Ledger | undefined)[]): Decision[] {
   );
 }
 
-/** Two copies of one decision may differ in their time, and every ledger must choose the same. */
+/** Two copies of one decision may differ in time or author, and every ledger must choose the same. */
 function inOrder(a: Decision, b: Decision): number {
   return (
     (a.atMs ?? 0) - (b.atMs ?? 0) ||
     Number(a.id > b.id) - Number(a.id < b.id) ||
-    Number(a.isProvisional === true) - Number(b.isProvisional === true)
+    Number(a.isProvisional === true) - Number(b.isProvisional === true) ||
+    Number(a.by > b.by) - Number(a.by < b.by)
   );
 }
 
