@@ -21,8 +21,10 @@ import {
   unknownAuthor,
   type Authored,
   type Decision,
+  type StandingKind,
 } from '../../core/decisions/decision.ts';
 import { runIdOf } from '../../core/ids.ts';
+import type { KeptCluster } from '../../schemas/checkpoint/kept-run.ts';
 import type { AuditLine } from '../audit/audit-chain.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { RunDecision } from './decision-table.ts';
@@ -80,33 +82,67 @@ async function ofKeptRun(store: ControlStore, unit: string, past: RunPast): Prom
   if (run == null || run.kind === 'migration') return [];
   const found: Decision[] = [];
   if (run.rollback && (run.kind === 'fleet' || isByPerson(run.rollback)))
-    found.push(rollbackOf(unit, run.rollback));
-  if (run.kind === 'cluster') {
-    const below = unit.replace('cluster', 'replica');
-    const parts = (run.accounts ?? []).filter(({ subject }) => subject !== unit);
-    for (const { subject, abandon } of parts)
-      if (abandon) found.push(earlierDecision('abandoned', subject, abandon));
-    // 0.12.0 has stored only whether anything was abandoned.
-    if (run.hasAbandon === true && run.accounts === undefined && !past.isAbandoned)
-      found.push(earlierDecision('abandoned', `${below}/<member>`, unknownAuthor));
-    for (const back of run.rollback ? [] : run.rollbacks) {
-      if (back.next === 'out' && isByPerson(back))
-        found.push(rollbackOf(`${below}/${back.member}`, back));
-    }
-    const request = { subject: below, action: 'migration.abandon', newestFirst: true, limit: 1000 };
-    for (const line of await store.audit.page(request)) {
-      const atMs = Date.parse(line.at);
-      if (line.outcome === 'done' && atMs > version)
-        found.push(earlierDecision('abandoned', line.subject, authored(line, atMs)));
-    }
+    found.push(unprinted('rolled-back', unit, run.rollback));
+  if (run.kind === 'cluster') found.push(...(await ofMembers(store, { run, version, past })));
+  // Only the line of a skip has its author, and its reason is the name of the part.
+  for (const line of await store.audit.latest({ subject: unit, actions: ['skip'] })) {
+    const part = line.reason;
+    if (partsOfId(line)[0] !== runId) continue;
+    if (run.kind === 'cluster' && run.skipped.every(({ member }) => member !== part)) continue;
+    const below = run.kind === 'fleet' ? 'cluster' : unit.replace('cluster', 'replica');
+    const author = { by: line.by, reason: '', atMs: Date.parse(line.at) };
+    found.push(unprinted('skipped', `${below}/${part}`, author));
   }
   return found.map((decision) => ({ runId, decision }));
 }
 
-/** A rollback had neither an id nor a time. */
-function rollbackOf(subject: string, { by, reason }: Authored): Decision {
-  const { id } = decisionOf('rolled-back', subject, { operationId: 'before 0.17.0', by });
-  return { id, kind: 'rolled-back', subject, by, reason };
+/** The abandons and rollbacks of a cluster's members. */
+async function ofMembers(
+  store: ControlStore,
+  { run, version, past }: { run: KeptCluster; version: number; past: RunPast },
+): Promise<Decision[]> {
+  const below = `replica/${run.input.cluster}`;
+  const found: Decision[] = [];
+  const requests = async (action: string): Promise<AuditLine[]> => {
+    const lines = await store.audit.page({
+      subject: below,
+      action,
+      newestFirst: true,
+      limit: 1000,
+    });
+    return lines.filter(({ outcome }) => outcome === 'done');
+  };
+  for (const { subject, abandon } of run.accounts ?? []) {
+    if (abandon && subject.startsWith(below))
+      found.push(earlierDecision('abandoned', subject, abandon));
+  }
+  // 0.12.0 has stored only whether anything was abandoned.
+  if (run.hasAbandon === true && run.accounts === undefined && !past.isAbandoned)
+    found.push(earlierDecision('abandoned', `${below}/<member>`, unknownAuthor));
+  for (const line of await requests('migration.abandon')) {
+    const atMs = Date.parse(line.at);
+    if (atMs > version)
+      found.push(earlierDecision('abandoned', line.subject, authored(line, atMs)));
+  }
+  if (run.rollback) return found;
+  for (const back of run.rollbacks) {
+    if (back.next === 'out' && isByPerson(back))
+      found.push(unprinted('rolled-back', `${below}/${back.member}`, back));
+  }
+  // A rollback that a person has requested of the member itself was stored as its failure.
+  for (const line of await requests('migration.rollback')) {
+    const { reason = '' } = run.members?.[line.subject.slice(below.length + 1)]?.failure ?? {};
+    const isOfRun = Date.parse(line.at) >= (past.firstStartedMs ?? past.startedMs);
+    if (isOfRun && reason.endsWith(` back: ${line.reason}`))
+      found.push(unprinted('rolled-back', line.subject, authored(line, Date.parse(line.at))));
+  }
+  return found;
+}
+
+/** A rollback or a skip had no id. */
+function unprinted(kind: StandingKind, subject: string, { by, reason, atMs }: Authored): Decision {
+  const { id } = decisionOf(kind, subject, { operationId: 'before 0.17.0', by });
+  return { id, kind, subject, by, reason, ...(atMs !== undefined && { atMs }) };
 }
 
 /** @param lines of one subject, oldest first. All migrations of a member share its holds */

@@ -1,6 +1,6 @@
 /** Reads what the control store knows of a run, for a workflow or a client that continues it. */
 import type { Decision } from '../../core/decisions/decision.ts';
-import { concerning, merged, type Ledger } from '../../core/decisions/ledger.ts';
+import { concerning, type Ledger } from '../../core/decisions/ledger.ts';
 import { hasCode } from '../../core/errors.ts';
 import {
   clusterWorkflowId,
@@ -23,7 +23,7 @@ import { ClusterTree } from '../signing/membership.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { RunName } from './kept-run-table.ts';
 import { machineIn, pastActions, policyIn, runPasts, type RunPast } from './run-past.ts';
-import { readDecisions, readSkips } from './stored-decisions.ts';
+import { readDecisions } from './stored-decisions.ts';
 
 export interface RecallRequest {
   readonly subject: string;
@@ -130,11 +130,7 @@ async function decisionsOf(
   open: readonly string[] = [],
 ): Promise<Ledger> {
   const runId = runIdOf({ subject, id });
-  if (subject.startsWith('fleet/'))
-    return merged(
-      await readDecisions(store, runId, [subject, ...open]),
-      await readSkips(store, id),
-    );
+  if (subject.startsWith('fleet/')) return readDecisions(store, runId, [subject, ...open]);
   const [kind, name = ''] = subject.split('/');
   const cluster = clusterWorkflowId(name);
   const { run = null } = (await store.runs.get({ subject: cluster, id: runId })) ?? {};

@@ -24,7 +24,10 @@ function unitOf(subject: string): string {
   return subject.startsWith('replica/') ? clusterWorkflowId(subject.split('/')[1] ?? '') : subject;
 }
 
-/** The decisions about these runs, and about the members of those that are clusters. */
+/**
+ * The decisions about these runs, and about the members of those that are clusters.
+ * @param subjects if the first is a fleet, the skips of all its clusters are included
+ */
 export async function readDecisions(
   store: ControlStore,
   runId: string,
@@ -38,14 +41,13 @@ export async function readDecisions(
     copies.push(earlier.flatMap((one) => (one.runId === runId ? one.decision : [])));
   }
   const wanted = new Set(subjects);
+  const isOfFleet = subjects[0]?.startsWith('fleet/') === true;
   const all = [...copies.flat(), ...(await store.decisions.withId(runId))];
-  return merged(all.filter(({ subject }) => wanted.has(subject) || wanted.has(unitOf(subject))));
-}
-
-/** The clusters that a person has skipped in a fleet's rollout with this id. */
-export async function readSkips(store: ControlStore, runId: string): Promise<Decision[]> {
-  const all = await store.decisions.withId(runId);
-  return all.filter(({ kind, subject }) => kind === 'skipped' && subject.startsWith('cluster/'));
+  const isWanted = ({ kind, subject }: Decision): boolean =>
+    wanted.has(subject) ||
+    wanted.has(unitOf(subject)) ||
+    (kind === 'skipped' && isOfFleet && subject.startsWith('cluster/'));
+  return merged(all.filter(isWanted));
 }
 
 /** Call this before anything of the run is written that an earlier release would have read. */

@@ -28,6 +28,14 @@ const token = { role: 'admin', createdBy: 'alice', expiresAt: null } as const;
 /** Of the token and the pinned configuration in the golden files. */
 const goldenSecret = `qs_${'a'.repeat(43)}`;
 const goldenSnapshot = '1cfc43e592f898effe89d9d7e8674c54a4fc390b48819af6ad634e78a1f63f67';
+const goldenPause = {
+  id: '0123abcd',
+  kind: 'paused',
+  subject: 'cluster/kv',
+  by: 'ann',
+  reason: 'a repair',
+  atMs: 5,
+};
 
 async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<void> {
   expect(await verifyStore(store)).toMatchObject({ ok: true });
@@ -58,6 +66,8 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   const reason = await store.origins.reason({ subject: 'fleet/f', id: 'r1' });
   const skips = Object.fromEntries(await store.origins.skips());
   expect([reason, skips]).toEqual(version >= 10 ? ['ticket 7', { weekly: 1 }] : [null, {}]);
+  const decisions = await store.decisions.withId('r1');
+  expect(decisions).toEqual(version >= 10 ? [goldenPause] : []);
   await store.audit.append(auditFact('next'));
 }
 

@@ -21,7 +21,8 @@ onBothDatabases(missing('postgres'), (withStore) => {
       for (const [n, line] of lines.entries()) {
         const stored = { ...(JSON.parse(line) as KeptVersion), id: `r${n}` };
         await runs.put(stored);
-        const run = { ...stored.run, checkpoint: 1 };
+        // A pause is a decision now, so nothing has to remember that there was one.
+        const run = { ...stored.run, checkpoint: 1, wasHeld: undefined };
         expect(await runs.withId(stored.id)).toEqual([{ ...stored, run }]);
       }
     }));

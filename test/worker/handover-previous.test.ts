@@ -11,6 +11,7 @@ import {
   earlierDecision,
   idsOf,
   isByPerson,
+  isHold,
   type PlainHold,
 } from '../../core/decisions/decision.ts';
 import { without } from '../../core/without.ts';
@@ -57,6 +58,16 @@ test.each(open)('%s of 0.16.0 becomes a checkpoint that keeps its checks on [OPS
   expect(checkpoint).not.toMatchObject({ site: { warnsOnly: true } });
   expect(checkpoint).not.toMatchObject({ start: { hasStore: false } });
 });
+
+test.each(Object.entries(statuses).filter(([, { holds }]) => holds.some(isByPerson)))(
+  'the history of %s keeps the holds with the ids that its status has printed [OPS-16]',
+  (name, { holds }) => {
+    const checkpoint = handedOver(recorded(name));
+    const kept = 'decisions' in checkpoint ? checkpoint.decisions.filter(isHold) : [];
+    const printed = holds.map((hold) => earlierDecision(hold.kind, '', hold));
+    expect(idsOf(kept)).toEqual(idsOf(printed));
+  },
+);
 
 describe.each(Object.keys(statuses).filter((name) => name.startsWith('open-continued-')))(
   'the state of %s [OPS-24]',

@@ -25,6 +25,8 @@ import {
   update,
   whole,
 } from './earlier-runs.ts';
+import { earlierDecision } from '../../core/decisions/decision.ts';
+import { holdsOf } from '../../core/decisions/ledger.ts';
 
 const pauseOf = (by: string) => ({ kind: 'paused', by, reason: '' });
 
@@ -69,8 +71,6 @@ describe('a migration [OPS-24]', () => {
 
   test.each([
     [['complete'], [update('complete')]],
-    [['pause'], [update('pause')]],
-    [[], [update('pause'), call('setControl')]],
     [['rollback'], [update('complete'), update('rollback')]],
     [
       [],
@@ -138,15 +138,43 @@ describe('a migration [OPS-24]', () => {
   });
 
   test.each([
-    [['pause'], { paused: true }],
-    [['pause', 'pause'], { paused: true, holds: [pauseOf('ann'), pauseOf('bob')] }],
-    [[], { paused: false, holds: [pauseOf('ann')] }],
     [['approveCutover'], { approval: {} }],
     [[], { approval: {}, rollout: { coordinator: 'cluster/soaking' } }],
     [['rollback'], { rollback: {} }],
     [['abandon'], { rollback: {}, abandon: {}, view: { phase: 'discard', rollingBack: true } }],
   ])('repeats %j, which only its state has (%#)', (names, state) => {
     expect(namesOf(migrationCheckpoint(continuedWith(soaking, state)))).toEqual(names);
+  });
+
+  const ofAnn = { ...pauseOf('ann'), atMs: 5 };
+  const annsId = earlierDecision('paused', '', ofAnn).id;
+  const byAnn = update('pause', { by: 'ann' });
+  const toldMachine = call('setControl', { heldBy: [ofAnn] });
+
+  test.each<[string[], object, Parameters<typeof and>[1][]]>([
+    [['an operator'], { paused: true }, []],
+    [['bob', 'ann'], { paused: true, holds: [ofAnn, { ...pauseOf('bob'), atMs: 6 }] }, []],
+    [[], { paused: false, holds: [ofAnn] }, []],
+    [['ann'], {}, [byAnn]],
+    [['ann'], {}, [byAnn, call('setControl')]],
+    [['ann'], {}, [byAnn, toldMachine]],
+    [[], {}, [byAnn, toldMachine, update('resume')]],
+    [[], {}, [byAnn, toldMachine, update('resume', { lift: [annsId] })]],
+    [
+      ['ann'],
+      {},
+      [byAnn, toldMachine, signal('memberOrder', { order: 'resume', liftsOnlyOwn: true })],
+    ],
+    [['cluster/soaking'], {}, [signal('memberOrder', { order: 'pause' })]],
+  ])('keeps the pauses of %j (%#)', (authors, state, messages) => {
+    const run = continuedWith(soaking, { paused: false, ...state });
+    const { decisions } = migrationCheckpoint(and(run, ...messages));
+    expect(holdsOf(decisions, 'replica/soaking/n2').map(({ by }) => by)).toEqual(authors);
+  });
+
+  test('keeps the end of a pause that its machine still has', () => {
+    const { decisions } = migrationCheckpoint(and(soaking, byAnn, toldMachine, update('resume')));
+    expect(decisions).toMatchObject([{ kind: 'lifted', ends: [annsId] }]);
   });
 
   test('takes the same from the state with which it has continued as new', () => {
