@@ -83,7 +83,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     null,
   ],
   [
-    'a pause that a fleet has left on a cluster and its member',
+    'a pause that a fleet has left on a cluster and its member needs no resume',
     member,
     [
       running(member, { holds: [passedOn(cluster)] }),
@@ -91,7 +91,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
       running(fleet),
     ],
     [],
-    'fleet resume prod --lift none',
+    null,
   ],
   [
     'a lost member of a cluster that has ended',

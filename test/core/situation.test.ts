@@ -145,10 +145,10 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     'fleet resume prod --lift none',
   ],
   [
-    'a pause that its fleet has forgotten',
+    'a pause that its fleet has forgotten, which the cluster ends by itself',
     [running(cluster, { holds: [passedOn] }), running(fleet)],
     [],
-    'fleet resume prod --lift none',
+    null,
   ],
   [
     'a store that is down',

@@ -363,7 +363,7 @@ describe('a rollout of a cluster', () => {
     });
   });
 
-  test('resumes a member that reached its soak as it was paused, whatever was ordered since', () => {
+  test('sends the lift to a member that reached its soak as it was paused, whatever was ordered since', () => {
     const state = cluster({}, (one) => reports(one, 'n2'));
     clusterRequests.pause.apply(state, { ...asked, operationId: '1' });
     sendOrder(state, reports(state, 'n2', soaks), {
@@ -371,8 +371,10 @@ describe('a rollout of a cluster', () => {
       by: 'test',
       bytesPerSecond: 9,
     });
-    clusterRequests.resume.apply(state, { ...asked, operationId: '2' });
-    expect(state.orders.at(-1)).toMatchObject({ to: 'n2', order: { order: 'resume' } });
+    edit(state).orders = [];
+    const ends = state.decisions.map(({ id }) => id);
+    clusterRequests.resume.apply(state, { ...asked, operationId: '2', ends });
+    expect(state.orders).toMatchObject([{ to: 'n2', order: { order: 'decide' } }]);
   });
 
   test.each(['n2', 'n3'])('hands the leadership to %s, if only that one was migrated', (to) => {

@@ -122,7 +122,7 @@ const goingBack: readonly Row[] = [
     (one) => {
       reports(one, 'n2', soaks);
       clusterRequests.pause.apply(one, operation);
-      rollBack(one, null, asked);
+      rollBack(one, null, { ...asked, passes: one.decisions.map(({ id }) => id) });
     },
     { do: 'roll-back', member: 'n2' },
   ],

@@ -145,7 +145,7 @@ describe('the decision to roll back [CUT-5]', () => {
     );
     more(state);
     rollBack(state, 'n2', asked);
-    expect(memberOf(state, 'n2').back).toEqual({ ...out, ...decision, sentMs: null, pauses: 0 });
+    expect(memberOf(state, 'n2').back).toEqual({ ...out, ...decision, sentMs: null });
   });
 
   test('withdraws an earlier retry', () => {

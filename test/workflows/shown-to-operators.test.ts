@@ -12,6 +12,9 @@ import { afterFailure } from '../../workflows/replica/results.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { applyRequest } from '../../workflows/shared/requests.ts';
 import { cluster, edit, migration, nowMs, report, view } from './situations.ts';
+import { decisionBy } from './standing.ts';
+import { idsOf } from '../../core/decisions/decision.ts';
+import { receiveReport as receiveInFleet } from '../../workflows/fleet/results.ts';
 
 function failedIn(phase: 'start' | 'finalize'): ReplicaState {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
@@ -56,9 +59,11 @@ test('a fleet may be resumed where an earlier run of it has left a cluster pause
   const member = new FleetCluster(listed, nowMs);
   edit(state).clusters = [member];
   expect(fleetStatus(state, nowMs).actions).not.toContain('resume');
-  edit(member).report = { ...reportOf(member, 'r'), paused: true };
+  const decisions = [decisionBy('paused', state.subject)];
+  receiveInFleet(state, { ...reportOf(member, 'r'), seq: 9, paused: true, decisions }, nowMs);
+  state.orders = [];
   expect(fleetStatus(state, nowMs).actions).toContain('resume');
-  const given = { by: 'test', operationId: 'o1' };
+  const given = { by: 'test', operationId: 'o1', ends: idsOf(decisions) };
   applyRequest(state, fleetRequests, { name: 'resume', given });
   expect(state.orders).toMatchObject([{ to: 'c0', order: { order: 'resume' } }]);
 });

@@ -163,6 +163,7 @@ function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
 export type Found = Omit<ClusterState, (typeof lasting)[number]>;
 
 const lasting = [
+  'subject',
   'request',
   'rollout',
   'controls',

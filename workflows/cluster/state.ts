@@ -80,8 +80,6 @@ export interface ClusterRequests {
 }
 
 export class ClusterState {
-  /** Its workflow id. */
-  readonly subject: string;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   readonly startedMs: number;
@@ -131,13 +129,17 @@ export class ClusterState {
   constructor(request: MigrateClusterRequest, nowMs: number) {
     const { rollout, coordinator, resume } = request;
     this.request = request;
-    this.subject = clusterWorkflowId(clusterNameOf(this));
     this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.controls = new Controls(request);
     this.fleet = new FleetLink(coordinator, nowMs);
     this.operationIds = resume === undefined ? [] : [resume.operationId];
     if (rollout.kind === 'given') takeRollout(this, rollout.input);
+  }
+
+  /** Its workflow id. */
+  get subject(): string {
+    return clusterWorkflowId(clusterNameOf(this));
   }
 }
 

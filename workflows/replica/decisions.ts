@@ -61,13 +61,13 @@ function endPausedWait(state: ReplicaState): void {
 
 /** Takes the holds and the throttle that an earlier workflow has left on the machine. */
 export function restoreControl(state: ReplicaState, control: RequestedControl): void {
-  const { paused, holds, bytesPerSecond } = control;
+  const { paused, holds = [], bytesPerSecond } = control;
   // An agent before 0.13.0 has kept no author.
   const by = state.rollout.coordinator ?? unknownAuthor.by;
   const nameless = paused && !isPaused(state) ? [{ kind: 'paused', by, reason: '' } as const] : [];
   takeDecisions(
     state,
-    (holds ?? nameless).map((hold) => holdOf(hold, state.subject)),
+    (holds.length > 0 ? holds : nameless).map((hold) => holdOf(hold, state.subject)),
   );
   restoreLimit(state, bytesPerSecond);
 }

@@ -39,7 +39,7 @@ describe('the view of a cluster', () => {
       ],
       [
         'waiting-paused',
-        (state) => Object.assign(state.controls, { paused: true }, reports(state, 'n2') && {}),
+        (state) => withFields(state, { stands: ['paused'] }) && reports(state, 'n2'),
         'resume approve skip rollback throttle abandon',
         'resume',
       ],
