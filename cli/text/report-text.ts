@@ -17,6 +17,7 @@ import type { FinalReport, ReportedMember } from '../../schemas/http/report.ts';
 import { oneLine } from './output.ts';
 import { textTable } from './text-table.ts';
 import { headlineText } from './view-text.ts';
+import { standingText } from '../../core/situation/sentences.ts';
 
 const proofLetters = 12;
 
@@ -48,6 +49,7 @@ export function reportText(report: FinalReport): string {
     ...Object.entries(facts).flatMap(([name, value]) =>
       value === null ? [] : `${name.padEnd(8)} ${oneLine(value)}`,
     ),
+    ...(report.decided ?? []).map((one) => `decided  ${oneLine(standingText(one, subject))}`),
     ...(report.gates ?? []).map(
       (one) =>
         `gate     ${one.gate} ${momentTexts[one.moment]}: ${countsText(one)}; last ${oneLine(answerText(one))}`,

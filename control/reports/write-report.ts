@@ -1,10 +1,12 @@
 /**
  * Builds and stores the report of a run that ends (OPS-27). The workflow says what became of its
- * members. The audit log adds the people and the proofs, which a resumed workflow may not know. A
- * fleet has forgotten its ended clusters, so its members come from their reports.
+ * members, and which decisions stood. The audit log adds the start, the approvals and the proofs,
+ * which a resumed workflow may not know. A fleet has forgotten its ended clusters, so its members
+ * come from their reports.
  */
+import { decisionText, namelessSkipText, type Decision } from '../../core/decisions/decision.ts';
 import { joinedGates, type WithGates } from '../../core/gates/gates.ts';
-import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
+import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import type { FinalReport, ReportedMember, ReportTotals } from '../../schemas/http/report.ts';
 import type { AuditLine } from '../audit/audit-chain.ts';
@@ -23,14 +25,14 @@ export interface EndedMember extends Pick<
 }
 
 export interface RunEnding
-  extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs'>, WithGates {
+  extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs' | 'decided'>, WithGates {
   /** Absent for a fleet. */
   readonly members?: readonly EndedMember[];
   /** Set if it is a schedule's run that has not begun its rollout. */
   readonly unbegun?: Unbegun;
 }
 
-type Parts = Pick<FinalReport, 'members' | 'approvedBy'> & WithGates;
+type Parts = Pick<FinalReport, 'members' | 'approvedBy' | 'decided'> & WithGates;
 
 export async function writeReport(
   store: ControlStore,
@@ -48,6 +50,10 @@ export async function writeReport(
   const approvers = lines.filter(({ action }) => action === 'approve').map(({ by }) => by);
   const { run } = (await store.runs.get({ subject, id: ending.id })) ?? {};
   const cluster = run?.kind === 'cluster' ? run : null;
+  const decided = [...(ending.decided ?? []), ...(parts.decided ?? [])];
+  const skips = new Map(
+    decided.filter(({ kind }) => kind === 'skipped').map((one) => [one.subject, one]),
+  );
   const report = {
     subject,
     ...ending,
@@ -59,10 +65,23 @@ export async function writeReport(
     approvedBy: [...new Set([...approvers, ...parts.approvedBy])].filter((by) => by !== subject),
     totals: totalsOf(parts.members),
     ...joinedGates([ending, parts]),
-    members: parts.members,
+    ...(decided.length > 0 && { decided }),
+    members: parts.members.map((one) => withSkip(one, skips)),
   };
   await store.reports.put(report, unbegun);
   return report.totals;
+}
+
+/** Names the person who has skipped the member or its cluster, before the cause of a failure. */
+function withSkip(row: ReportedMember, skips: ReadonlyMap<string, Decision>): ReportedMember {
+  const own = skips.get(replicaWorkflowId(row));
+  const skip = own ?? skips.get(clusterWorkflowId(row.cluster));
+  if (skip === undefined || row.outcome !== 'skipped') return row;
+  const said = decisionText(skip, own ? 'it' : 'its cluster');
+  // A fleet's report repeats the rows of its clusters.
+  if (row.reason?.startsWith(said) === true) return row;
+  const hasCause = row.reason !== null && row.reason !== namelessSkipText;
+  return { ...row, reason: hasCause ? `${said} (${row.reason})` : said };
 }
 
 function rowOf(cluster: string, ended: EndedMember, lines: readonly AuditLine[]): ReportedMember {
@@ -108,6 +127,7 @@ async function partsOfFleet(store: ControlStore, fleet: string, rolloutId: strin
   return {
     members: parts.flatMap(({ members }) => members),
     approvedBy: parts.flatMap(({ approvedBy }) => approvedBy),
+    decided: parts.flatMap(({ decided = [] }) => decided),
     ...joinedGates(parts),
   };
 }

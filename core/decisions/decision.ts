@@ -60,6 +60,9 @@ export interface DecisionRequest {
 
 export const unknownAuthor: Authored = { by: 'an operator', reason: '' };
 
+/** The reason of a skipped part. The record of the skip has the person and their reason. */
+export const namelessSkipText = 'an operator skipped it';
+
 /** Bounds what runs send each other. The audit log has every request in full. */
 const mostLetters = 500;
 

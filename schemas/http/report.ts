@@ -1,6 +1,7 @@
 /** The report that the control store keeps of a run that has ended (OPS-27). */
 import { z } from 'zod';
 
+import { standingSchema } from '../decision.ts';
 import { gateFields } from '../gates.ts';
 
 const time = z.number().describe('milliseconds since 1970');
@@ -56,6 +57,10 @@ export const reportSummarySchema = z.object({
   startedBy: text,
   startReason: z.string().describe('given with its start or its trigger').exactOptional(),
   approvedBy: z.array(z.string()).describe('empty if its start counted as the approval'),
+  decided: z
+    .array(standingSchema)
+    .describe('the rollbacks, skips and abandons that stood at its end')
+    .exactOptional(),
   totals: reportTotalsSchema,
   ...gateFields,
 });

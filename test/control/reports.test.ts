@@ -1,13 +1,14 @@
 /** The reports of ended runs, as the store builds and keeps them. */
 import { describe, expect, test } from 'vitest';
 
-import { reportCsv } from '../../cli/text/report-text.ts';
+import { reportCsv, reportText } from '../../cli/text/report-text.ts';
 import { findReport } from '../../control/reports/find-report.ts';
 import { keptReports } from '../../control/reports/report-table.ts';
 import { writeReport, type EndedMember } from '../../control/reports/write-report.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { missing } from '../setup/toolchain.ts';
 import { manyRollouts, onBothDatabases, withStore as withSqlite } from './open-store.ts';
+import { decisionBy } from '../workflows/standing.ts';
 
 const ended = { id: 'r', outcome: 'finalized', reason: null, endedMs: 5 };
 
@@ -95,6 +96,29 @@ describe('a run’s report [OPS-27]', () => {
         'c3 finalized: null',
         'c4 skipped: the rollout has ended before its turn',
       ]);
+    }));
+
+  test('names who has skipped a member or a cluster, and why', () =>
+    withSqlite(async (store) => {
+      const run = { fleet: 'f', rolloutId: 'r' };
+      await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
+      const skipped = { outcome: 'skipped', reason: 'an operator skipped it' } as const;
+      const members = [member('n1', skipped), member('n2', { ...skipped, reason: 'no space' })];
+      const ofAnn = members.map((one) =>
+        decisionBy('skipped', `replica/c0/${one.member}`, { by: 'ann', reason: 'a repair' }),
+      );
+      await writeReport(store, 'cluster/c0', { ...ended, members, decided: ofAnn });
+      await store.rollouts.record({ ...run, cluster: 'c1', ...skipped });
+      const ofBob = decisionBy('skipped', 'cluster/c1', { by: 'bob', reason: 'it retires' });
+      await writeReport(store, 'fleet/f', { ...ended, decided: [ofBob] });
+      const report = await read(store, 'fleet/f');
+      expect(report.decided).toEqual([ofBob, ...ofAnn]);
+      expect([...new Set(report.members.map(({ reason }) => reason))]).toEqual([
+        'ann skipped it: a repair',
+        'ann skipped it: a repair (no space)',
+        'bob skipped its cluster: it retires',
+      ]);
+      expect(reportText(report)).toContain('\ndecided  bob skipped cluster c1: it retires\n');
     }));
 
   test('stays text in CSV, even if a reason looks like a formula', () =>

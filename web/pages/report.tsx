@@ -22,6 +22,8 @@ import { Refused } from '../parts/refused.tsx';
 import { Time } from '../parts/time.tsx';
 import { reportLink, type RunKind } from '../route.ts';
 import { capitalized, personOf } from '../wording.ts';
+import { decisionText } from '../../core/decisions/decision.ts';
+import { subjectText } from '../../core/situation/commands.ts';
 
 type FinalReport = Schemas['FinalReport'];
 
@@ -82,6 +84,12 @@ function Summary(report: FinalReport): VNode {
           'Started because': report.startReason ?? null,
           'Part of': fleet && <a href={reportLink('fleet', fleet, id)}>fleet {fleet}</a>,
           'Approved by': approvedBy.map(personOf).join(', ') || null,
+          Decided:
+            report.decided
+              ?.map((one) =>
+                decisionText(one, one.subject === report.subject ? 'it' : subjectText(one.subject)),
+              )
+              .join('; ') ?? null,
           Ended: <Time at={endedMs} />,
           Total: totalsText(totals),
           Size: sizesText(totals),

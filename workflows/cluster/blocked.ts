@@ -6,6 +6,7 @@ import { waitFor } from '../shared/actions.ts';
 import { isHeld } from '../shared/decisions.ts';
 import type { ClusterAction } from './action.ts';
 import { deadlineMsOf, type ClusterState } from './state.ts';
+import { namelessSkipText } from '../../core/decisions/decision.ts';
 
 /**
  * Whether the rollout has changed nothing, as far as this workflow knows. The `give-up` action also
@@ -44,5 +45,5 @@ export function toGiveUp(state: ClusterState, nowMs: number): ClusterAction | nu
     });
   }
   const obstacle = state.earlyEnd.isSkippedInFleet ? undefined : state.earlyEnd.obstacle?.reason;
-  return { do: 'give-up', reason: obstacle ?? 'an operator skipped it' };
+  return { do: 'give-up', reason: obstacle ?? namelessSkipText };
 }

@@ -50,6 +50,7 @@ import { rollBack } from './rollbacks.ts';
 import { notifyAbout, show, showCluster } from './shown.ts';
 import { rolloutOf, showWait, unreadRollout, type ClusterState } from './state.ts';
 import { clusterStanding } from './status.ts';
+import { reportedDecisions } from '../shared/decisions.ts';
 
 export async function migrateCluster(
   argument: MigrateClusterRequest | ClusterCheckpoint,
@@ -122,6 +123,7 @@ async function migrate(
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
+  const decided = reportedDecisions(state);
   // A fleet may start the cluster again under the same id, which is then a new run.
   if (outcome !== 'abandoned') endDecisions(state, () => true);
   const why = reason === null ? '' : `: ${reason}`;
@@ -134,6 +136,7 @@ async function migrate(
       reason,
       endedMs: Date.now(),
       members: state.members.map(endedMember),
+      ...decided,
       ...shownGates(state),
     },
   });

@@ -2,7 +2,13 @@
 import { setHandler, uuid4 } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { decisionOf, idsOf, liftOf, type Hold } from '../../core/decisions/decision.ts';
+import {
+  namelessSkipText,
+  decisionOf,
+  idsOf,
+  liftOf,
+  type Hold,
+} from '../../core/decisions/decision.ts';
 import { standingOf } from '../../core/decisions/ledger.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
@@ -162,7 +168,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
     apply: (state, { cluster, ...given }) => {
       const member = clusterNamed(state, cluster);
-      const reason = 'an operator skipped it';
+      const reason = namelessSkipText;
       const subject = clusterWorkflowId(cluster);
       if (standingOf(state.decisions, 'skipped', subject) === undefined)
         takeDecisions(state, [decisionOf('skipped', subject, given)]);

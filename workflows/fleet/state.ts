@@ -4,7 +4,7 @@
  */
 import type { Notice } from '../../activities/contract.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
-import type { Decision, Hold } from '../../core/decisions/decision.ts';
+import { namelessSkipText, type Decision, type Hold } from '../../core/decisions/decision.ts';
 import { standingOf, type Ledger } from '../../core/decisions/ledger.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
@@ -294,7 +294,7 @@ export function sendApproval(state: FleetState, member: FleetCluster): void {
 /** Ends the clusters that an operator has skipped before they began. */
 export function leaveOut(state: FleetState): void {
   for (const one of state.queue.candidates)
-    if (state.queue.skip.includes(one.cluster)) skipCandidate(state, one, 'an operator skipped it');
+    if (state.queue.skip.includes(one.cluster)) skipCandidate(state, one, namelessSkipText);
 }
 
 export function skipCandidate(

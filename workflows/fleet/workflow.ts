@@ -32,6 +32,7 @@ import { knownEffect } from './parts/tally.ts';
 import { cancelFleet, repeatRequests, type FleetRun } from './requests.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
 import { clustersAt, countsOf, notify, rollbackOf } from './state.ts';
+import { reportedDecisions } from '../shared/decisions.ts';
 
 export async function migrateFleet(
   argument: MigrateFleetRequest | FleetCheckpoint,
@@ -89,7 +90,13 @@ async function migrate(run: FleetRun, isStored: () => boolean): Promise<MigrateF
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
   const reason = (state.controls.abandon ?? rollbackOf(state))?.reason ?? null;
-  const ending = { id: rolloutId, outcome, reason, endedMs: Date.now() };
+  const ending = {
+    id: rolloutId,
+    outcome,
+    reason,
+    endedMs: Date.now(),
+    ...reportedDecisions(state),
+  };
   log.add({ ...fleetLine(state, { action: 'end', reason: outcome, key }), ending });
   const end = [
     `the rollout ${rolloutId} has ended: ${outcome}`,

@@ -17,6 +17,7 @@ import { sha256Text } from '../shared/sha256-text.ts';
 import { effectOf } from './effect.ts';
 import type { ReplicaAction } from './next-action.ts';
 import { modeOf, type ReplicaState } from './state.ts';
+import { reportedDecisions } from '../shared/decisions.ts';
 
 interface Line extends Pick<AuditEntry, 'ending'> {
   /** Defaults to the migration itself. */
@@ -112,7 +113,14 @@ export class MigrationLog {
       action: 'end',
       reason: `${id}: ${fate.outcome}${fate.reason === null ? '' : `: ${fate.reason}`}`,
       key: workflowInfo().firstExecutionRunId,
-      ending: { id, ...fate, endedMs: Date.now(), members, ...shownGates(state) },
+      ending: {
+        id,
+        ...fate,
+        endedMs: Date.now(),
+        members,
+        ...reportedDecisions(state),
+        ...shownGates(state),
+      },
     });
   }
 

@@ -2,6 +2,7 @@
  * A workflow's ledger (core/decisions/), and the rule that every workflow enforces: a decision
  * stands until a request names it (OPS-16).
  */
+import type { RunEnding } from '../../control/reports/write-report.ts';
 import {
   decisionText,
   idsOf,
@@ -73,6 +74,12 @@ export function decidedOf({ decisions, subject }: Decided): Pick<Account, 'decid
   const decided = standingFor(within(decisions, subject), subject)
     .filter((one) => !isHold(one) && one.kind !== 'abandoned')
     .slice(-mostShown);
+  return decided.length === 0 ? {} : { decided };
+}
+
+/** The rollbacks, skips and abandons that stand about the run and its parts, for its report. */
+export function reportedDecisions({ decisions, subject }: Decided): Pick<RunEnding, 'decided'> {
+  const decided = standingFor(within(decisions, subject), subject).filter((one) => !isHold(one));
   return decided.length === 0 ? {} : { decided };
 }
 

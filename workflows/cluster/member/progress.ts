@@ -32,6 +32,7 @@ import { markHandled, noteResumedFailure, retryAfterEnd } from './failure.ts';
 import { forgetRollbackOrder, noteOrdered, withdrawFinalize } from './ordered.ts';
 import { noteSkippedByOperator } from './removal.ts';
 import { noteTurn } from './turn.ts';
+import { namelessSkipText } from '../../../core/decisions/decision.ts';
 
 type Own = { -readonly [Field in keyof Member]: Member[Field] };
 
@@ -294,7 +295,7 @@ function skipUnbegun(member: Own, reason: string | null): void {
 }
 
 export function skipForOperator(member: Own): void {
-  skipUnbegun(member, member.reason ?? 'an operator skipped it');
+  skipUnbegun(member, member.reason ?? namelessSkipText);
   noteSkippedByOperator(member);
 }
 
