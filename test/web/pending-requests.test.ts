@@ -18,7 +18,7 @@ describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.j
   let site: FleetPage;
 
   beforeAll(async () => {
-    site = await FleetPage.start({ machines: 1, clusters: ['kv', 'one'], withOneLeft: ['kv'] });
+    site = await FleetPage.start({ machines: 1, clusters: ['kv', 'one'] });
     const files = await site.fleet.files({ finalize: 'manual' });
     await site.fleet.cli('fleet', 'start', 'prod', ...files, '--clusters', 'kv');
     await site.fleet.until('prod', 'its soak', ({ waiting }) => waiting?.kind === 'finalize');
