@@ -17,7 +17,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
 
   beforeAll(async () => {
     const clusters = ['kv', 'back', 'left'];
-    const shape = { machines: 1, clusters, withOneLeft: clusters, withPrograms: ['kv'] };
+    const shape = { machines: 1, clusters, withOneLeft: ['kv', 'left'], withPrograms: ['kv'] };
     fleet = await FleetEnvironment.create(shape);
     await fleet.run([...fleet.processes, 'api']);
     for (const [name, role] of Object.entries(roles)) {
@@ -80,7 +80,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
 
   test('to roll a member back outlasts the end of a colleague’s pause', async () => {
     await fleet.startCluster('back');
-    await untilStage('back', 'soaking');
+    await fleet.untilCluster('back', 'all soak', ({ waiting }) => waiting?.kind === 'finalize');
     expect(await as('bob', 'cluster pause back --reason lunch')).toMatch(/^0 /);
     expect(await as('ann', 'rollback back/n2 --reason slow')).toMatch(/^0 /);
     await untilStage('back', 'rolled-back');
