@@ -52,7 +52,7 @@ export async function writeReport(
   const cluster = run?.kind === 'cluster' ? run : null;
   const decided = [...(ending.decided ?? []), ...(parts.decided ?? [])];
   const skips = new Map(
-    decided.filter(({ kind }) => kind === 'skipped').map((one) => [one.subject, one]),
+    decided.filter((one) => one.kind === 'skipped').map((one) => [one.subject, one]),
   );
   const report = {
     subject,

@@ -45,7 +45,13 @@ const apiActions = /^(?:migration|cluster|fleet)\.(pause|stop|abandon)$/;
 
 const actions = [
   ...pastActions,
-  ...['pause', 'stop', 'resume', 'lift-fleet-pause', 'keep-pause', 'keep-stop', 'fleet.stop'],
+  'pause',
+  'stop',
+  'resume',
+  'lift-fleet-pause',
+  'keep-pause',
+  'keep-stop',
+  'fleet.stop',
   ...['migration', 'cluster', 'fleet'].flatMap((kind) => [`${kind}.pause`, `${kind}.abandon`]),
 ];
 

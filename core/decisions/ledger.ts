@@ -33,7 +33,7 @@ export function merged(...copies: readonly (Ledger | undefined)[]): Decision[] {
   );
 }
 
-/** Two copies of one decision may differ in time or author, and every ledger must choose the same. */
+/** Two copies of a record may differ in time or author, and every ledger must choose the same. */
 function inOrder(a: Decision, b: Decision): number {
   return (
     (a.atMs ?? 0) - (b.atMs ?? 0) ||

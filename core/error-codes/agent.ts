@@ -54,7 +54,7 @@ export const agentErrors = {
     ...refused,
     message: 'Cannot hold {subject} once more, because {actual}',
     remedy:
-      'Nothing was changed. Its status names the holds that stand. Lift those that are outdated, or use "quorumshift freeze create".',
+      'Nothing was changed. Its status names the holds that stand. Lift those that are outdated, or run "quorumshift freeze create --cluster <cluster> --reason <text>".',
   },
   'hold.kept': {
     ...refused,

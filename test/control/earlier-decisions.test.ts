@@ -71,7 +71,8 @@ async function unconverted(store: ControlStore): Promise<ControlStore> {
   await store.close();
   alter(
     store.controlDir,
-    `DROP TABLE decision; DROP TABLE converted_run; DROP TABLE schedule_run; DROP TABLE start_reason;
+    `DROP TABLE decision; DROP TABLE converted_run;
+     DROP TABLE schedule_run; DROP TABLE start_reason;
      ALTER TABLE rollout DROP COLUMN schedule; ALTER TABLE run_report DROP COLUMN parent;
      ALTER TABLE notice DROP COLUMN run_id; ALTER TABLE notice DROP COLUMN is_end;
      ${location.postgres ? 'UPDATE store_version SET version = 9' : 'PRAGMA user_version=9'}`,

@@ -1,5 +1,5 @@
 /** Copies of a ledger agree on the decisions that stand, however they are delivered [OPS-16]. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import {
@@ -46,7 +46,7 @@ const records = fc
     return [...decisions, ...lifts];
   });
 
-/** The rule, stated without a ledger: a decision stands until a request that reaches it names it. */
+/** The rule, without a ledger: a decision stands until a request that reaches it names it. */
 function expectedFor(all: Ledger, run: string): string[] {
   const reaches = (from: string, to: string): boolean => reachedBy[to]?.includes(from) === true;
   const standing = all.filter(({ kind, id, subject }) => {

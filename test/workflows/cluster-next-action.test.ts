@@ -363,7 +363,7 @@ describe('a rollout of a cluster', () => {
     });
   });
 
-  test('sends the lift to a member that reached its soak as it was paused, whatever was ordered since', () => {
+  test('sends the lift to a member that reached its soak as it was paused and throttled', () => {
     const state = cluster({}, (one) => reports(one, 'n2'));
     clusterRequests.pause.apply(state, { ...asked, operationId: '1' });
     sendOrder(state, reports(state, 'n2', soaks), {

@@ -15,7 +15,6 @@ import { continuation, continuedFrom } from './fleet-states.ts';
 import { edit } from './situations.ts';
 import { stand } from './standing.ts';
 
-const asked = { by: 'test', reason: 'a test' };
 const named = (...positions: number[]) => positions.map((position) => `c${position}`);
 const chosen = (...positions: number[]) => ({ do: 'begin', clusters: positions.map(candidate) });
 const waits = { do: 'wait' };

@@ -5,7 +5,7 @@ import { isUnfollowed, loseCluster, receiveReport } from '../../workflows/fleet/
 import { noteEnded, type FleetState } from '../../workflows/fleet/state.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
 import { nowMs, report } from './fleet-rows.ts';
-import { decision, described, type Begun, type Described } from './fleet-states.ts';
+import { described, type Begun, type Described } from './fleet-states.ts';
 
 type Said = Partial<SentClusterReport>;
 

@@ -56,7 +56,7 @@ test.each<[keyof FleetRequests, object, Described, string | null]>([
   expect(message).toBe(refusal);
 });
 
-test('a resume that a later pause has overtaken retries nothing, until that is lifted [OPS-3]', () => {
+test('a resume that a later pause has overtaken retries nothing [OPS-3]', () => {
   const state = described({ clusters: [{}, { standing: 'failed' }] });
   const [first, later] = [stand(state, 'paused', decision), stand(state, 'paused')];
   fleetRequests.resume.apply(state, { ...operation, ends: [first.id] });

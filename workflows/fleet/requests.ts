@@ -41,7 +41,7 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { needsStore, untilDurable } from '../shared/stored-run.ts';
 import { fleetAccounts } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
-import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
+import { isUnread, type FleetCluster } from './clusters.ts';
 import { rollbackRecordOf, takeDecisions } from './decisions.ts';
 import { allowOverrides, throttleTo } from './parts/controls.ts';
 import { addSkips } from './parts/queue.ts';
