@@ -28,6 +28,9 @@ const toContinue = `${everyTest}, no uncommitted change, no -t, and no QUORUMSHI
 /** Writes the durations down for everybody. */
 const commitDurations = '--keep-durations';
 
+/** The files share processes, and the output has only progress, failures and a summary. */
+const quickOptions = ['--no-isolate', '--reporter=dot', '--silent=passed-only'];
+
 const onePart = '--part=';
 const outcomesDirectory = join(root, '.cache', 'gate');
 const outcomesFile = (name) => join(outcomesDirectory, `${name}.json`);
@@ -102,8 +105,8 @@ async function runTests(excluded, stored) {
     const before = readResults(file).length;
     const exclude = excluded.map((path) => `--exclude=${asCompiled(join('test', path))}`);
     const mayBeDone = given.includes(continueRun) ? ['--passWithNoTests'] : [];
-    const sharing = chosenSuite() === 'quick' ? ['--no-isolate'] : [];
-    const options = [...exclude, ...mayBeDone, ...sharing, ...forVitest];
+    const ofSuite = chosenSuite() === 'quick' ? quickOptions : [];
+    const options = [...exclude, ...mayBeDone, ...ofSuite, ...forVitest];
     const args = [program('vitest/vitest.mjs'), 'run', ...options];
     const code = await run(process.execPath, args, { env });
     return { code, results: readResults(file).slice(before) };

@@ -158,7 +158,7 @@ function isBehindCopied(migration: Migration, outline: StateOutline): boolean {
 }
 
 /** Whether the migration has recorded this state, and has seen the kept copy continue it. */
-function isAncestor(migration: Migration, outline: StateOutline, kept: Side): boolean {
+export function isAncestor(migration: Migration, outline: StateOutline, kept: Side): boolean {
   const copied = copiedOutline(migration);
   if (copied === null)
     return copiedRanges(migration).some(({ lastIndex }) => lastIndex === outline.lastIndex);
