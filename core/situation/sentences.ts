@@ -80,8 +80,7 @@ export function situationTexts(situation: Situation): string[] {
   const names = others.flatMap((one) => (terminated.includes(one) ? [] : subjectText(one.subject)));
   const { down, unchecked, unseen = [] } = situation;
   const name = subjectText(subject);
-  const namesOther =
-    cause === 'terminated' && [...down, ...unchecked, ...unseen].some((one) => one !== name);
+  const namesOther = [...down, ...unchecked, ...unseen].some((one) => one !== name);
   const calm =
     unseen.length === 0
       ? 'it has left no node down'

@@ -61,7 +61,12 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
   [
     'a lost fleet with paused parts',
     [lost(fleet), lost(cluster, { holds: [pauseOf(cluster)] }), recorded('in-transition', [pause])],
-    ['kv/n2 is down', isLost, 'bob paused cluster kv: a disk', 'bob paused kv/n2: a disk'],
+    [
+      'kv/n2 is down',
+      'Temporal no longer has the workflow of fleet prod',
+      'bob paused cluster kv: a disk',
+      'bob paused kv/n2: a disk',
+    ],
     'fleet resume prod --if-interrupted',
   ],
   [
@@ -90,7 +95,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
   [
     'a lost cluster of a stopped fleet',
     [lost(cluster), running(fleet, { holds: [stop] }), recorded('in-transition')],
-    ['kv/n2 is down', isLost, stopped],
+    ['kv/n2 is down', 'Temporal no longer has the workflow of cluster kv', stopped],
     `fleet resume prod --lift ${stop.id}`,
   ],
   [
@@ -166,7 +171,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     [lost(cluster, { isRestored: true }), { subject: member, workflow: null, record: 'silent' }],
     [
       'kv/n2 could not be checked',
-      isLost,
+      'Temporal no longer has the workflow of cluster kv',
       'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
       unknown,
     ],
@@ -175,7 +180,11 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
   [
     'a pause on a machine that is silent',
     [lost(cluster), { ...part(member, { holds: [pause] }), workflow: null, record: 'silent' }],
-    ['kv/n2 could not be checked', isLost, 'bob paused kv/n2: a disk'],
+    [
+      'kv/n2 could not be checked',
+      'Temporal no longer has the workflow of cluster kv',
+      'bob paused kv/n2: a disk',
+    ],
     'cluster resume kv --if-interrupted',
   ],
   [

@@ -241,7 +241,7 @@ test('each interruption of a fleet is notified once, and an abandon is not [OPS-
   };
   fleet.server.loseAll();
   const lost =
-    'The rollout r1 of fleet prod is interrupted: c1/n1 is down; Temporal no longer has its workflow; c1/n1 is started automatically if nobody resumes, by default after five minutes. Run "quorumshift fleet resume prod --if-interrupted".';
+    'The rollout r1 of fleet prod is interrupted: c1/n1 is down; Temporal no longer has the workflow of fleet prod; c1/n1 is started automatically if nobody resumes, by default after five minutes. Run "quorumshift fleet resume prod --if-interrupted".';
   expect([await watched(), await watched()]).toEqual([[lost], [lost]]);
   await fleet.resume(run);
   await fleet.waits(run, 'finalize');
