@@ -54,7 +54,7 @@ export const allowRequest = {
     [allow.join(', '), reason].filter(Boolean).join(': '),
 } as const;
 
-const resumeCommand = { waits: true, example: '--if-interrupted' } as const;
+const resumeCommand = { waits: true } as const;
 
 const throttleRequest = {
   role: 'operate',
@@ -89,7 +89,7 @@ export const migrationRequests = {
   resume: {
     role: 'operate',
     body: 'resume',
-    description: 'continue an interrupted migration, lift a pause, or retry a failed step',
+    description: 'continue an interrupted migration, retry a failed step, and lift your own pause',
     command: { ...resumeCommand, overrides: overrideNames },
   },
   allow: {
@@ -139,7 +139,7 @@ export const migrationRequests = {
   abandon: {
     role: 'approve',
     body: 'reason',
-    description: 'end the workflow and leave the machine unchanged; resume --lift undoes it',
+    description: 'end the workflow and leave the machine unchanged; only --lift undoes it',
   },
 } satisfies SteeringRequests;
 
@@ -154,7 +154,7 @@ export const clusterRequests = {
   resume: {
     role: 'operate',
     body: 'resume',
-    description: 'continue an interrupted rollout, lift a pause, or retry what failed',
+    description: 'continue an interrupted rollout, retry what failed, and lift your own pause',
     command: { ...resumeCommand, overrides: overrideNames },
   },
   allow: {
@@ -199,7 +199,7 @@ export const clusterRequests = {
   abandon: {
     role: 'approve',
     body: 'reason',
-    description: 'end the rollout; its members’ migrations continue independently',
+    description: 'end the rollout until resume --lift; its members continue independently',
     summary: "End the rollout; its members' migrations continue independently",
   },
 } satisfies SteeringRequests;
@@ -215,7 +215,7 @@ export const fleetRequests = {
   resume: {
     role: 'operate',
     body: 'fleetResume',
-    description: 'continue an interrupted rollout, lift a pause or stop, or retry what failed',
+    description: 'continue an interrupted rollout, retry what failed, and lift your own pause',
     command: { ...resumeCommand, overrides: standingNames },
   },
   allow: {
@@ -239,8 +239,8 @@ export const fleetRequests = {
   stop: {
     role: 'operate',
     body: 'reason',
-    description: 'emergency stop: start nothing and pause everything',
-    summary: 'Emergency stop: start nothing and pause everything until resume',
+    description: 'emergency stop: start nothing and pause everything until resume --lift',
+    summary: 'Emergency stop: start nothing and pause everything until a resume names it',
     command: { example: '--reason "outage"', holds: 'stopped' },
   },
   skip: {
@@ -266,7 +266,7 @@ export const fleetRequests = {
   abandon: {
     role: 'approve',
     body: 'reason',
-    description: 'end the rollout; clusters that have started continue independently',
+    description: 'end the rollout until resume --lift; started clusters continue independently',
   },
 } satisfies SteeringRequests;
 

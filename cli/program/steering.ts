@@ -1,12 +1,18 @@
 /** Declares the commands of a table of steering requests. */
-import { Argument, InvalidArgumentError, Option, type Command } from 'commander';
+import { Argument, Option, type Command } from 'commander';
 
 import type { SteeringRequests } from '../../client/steering-requests.ts';
+import { exitCodes } from '../../core/error-codes/definition.ts';
 import { lossNames } from '../../core/migration/losses.ts';
 import type { BodyName } from '../../schemas/http/steering.ts';
 import { parseLimit } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addControlStoreOptions, addWatchOptions, allowOption } from './shared-options.ts';
+import {
+  addControlStoreOptions,
+  addWatchOptions,
+  allowOption,
+  liftOption,
+} from './shared-options.ts';
 
 type CommandName<Requests> = {
   [Name in keyof Requests]: Requests[Name] extends { readonly command: null } ? never : Name;
@@ -40,21 +46,16 @@ const dryRun = new Option('--dry-run', 'only say which serving nodes it would st
   'fromRecord',
 ]);
 
-function parseHoldIds(text: string): string[] {
-  if (/^[\da-f]{8}(,[\da-f]{8})*$/.test(text)) return text.split(',');
-  if (text === 'none') return [];
-  throw new InvalidArgumentError('Copy the ids from the last line of the status, or give "none".');
-}
+const resumeHelp = `
+Exit code ${exitCodes.needsOperator}: a stop, another pause or a member's rollback still stands. The output names it, and
+prints the --lift that ends it.`;
 
 const resumeOptions = [
   new Option(
     '--if-interrupted',
     'only continue an interrupted run, and lift no pause or stop; safe to repeat',
   ).conflicts('lift'),
-  new Option(
-    '--lift <ids>',
-    'lift only these pauses or stops, as the status prints them, or "none"; safe to repeat',
-  ).argParser(parseHoldIds),
+  liftOption('end only these decisions, as the status prints them, or "none"; safe to repeat'),
 ];
 
 /** How the command line takes each body. */
@@ -90,7 +91,7 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   memberOrAll: [
     new Option(
       '--member <name>',
-      'roll back only this member; the rollout then waits for your decision',
+      'roll back only this member; it stays so until resume --lift or skip',
     ),
     reason,
   ],
@@ -123,6 +124,7 @@ export function addSteering<Requests extends SteeringRequests>(
       else if (own.every(({ long }) => long !== input.long)) command.addOption(input);
     }
     for (const option of own) command.addOption(option);
+    if (key === 'resume') command.addHelpText('after', resumeHelp);
     if (key === 'rollback') command.addOption(dryRun);
     if (confirms) command.option('--yes', 'do not ask for confirmation');
     const exported = key.replace('-gate', 'Gate') as ActionName<typeof name> & string;

@@ -73,7 +73,7 @@ export async function earlierDecisions(store: ControlStore, unit: string): Promi
   return found;
 }
 
-/** The fleet's own record replaces a pause that it has passed on, unless the cluster has left it. */
+/** The fleet's own record replaces a pause that it passed on, unless the cluster has left it. */
 async function unlessOfFleet(store: ControlStore, one: RunDecision): Promise<RunDecision[]> {
   const { by, subject } = one.decision;
   if (!by.startsWith('fleet/')) return [one];

@@ -25,12 +25,12 @@ export interface Account {
   readonly subject: string;
   /** The rollout that it reports to. */
   readonly parent?: string;
-  /** The holds that delay it, also those of its parents. Absent if unknown, in which case other sources must be asked. */
+  /** The holds that delay it, also those of its parents. Absent if it does not know them yet. */
   readonly holds?: readonly Hold[];
   readonly abandon?: Abandon | undefined;
   /** The rollbacks and skips of the run and its parts that people have requested. */
   readonly decided?: readonly Decision<StandingKind>[];
-  /** The id of a person's rollback that has ended it. Its parent takes the resume that names that. */
+  /** The id of a person's rollback that has ended it. Its parent takes the resume for that. */
   readonly staysBack?: string;
   /** Its parent tries it again only at an operator's request. */
   readonly hasFailed?: true;

@@ -280,6 +280,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/local-pause.test.ts':
     'Waits for rescues. decisions/rescue and simulation/scripted/machine-view have the rules',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
+  'e2e/fleet/two-operators.test.ts':
+    'simulation/rollout has two operators too, and e2e/replica/operator an abandon',
   'e2e/fleet/unattended.test.ts':
     'workflows/fleet-next-action and simulation/rollout have deadlines and blocked clusters',
   'e2e/fleet/unfollowed-runs.test.ts':

@@ -1,7 +1,7 @@
 /**
  * The lines that a single migration writes to the audit log. Nothing waits for them, because a
  * migration must not depend on the store, and the machine's journal is written first anyway. A
- * member's rollout writes the member's lines, except for the decisions that are sent to it directly.
+ * member's rollout writes the member's lines, except for decisions that are sent to it directly.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
@@ -75,7 +75,7 @@ export class MigrationLog {
     );
   }
 
-  /** The workflow's `start` line has said that the run continues, but nobody has named its abandon. */
+  /** The workflow's `start` line says that the run continues, but nobody has named its abandon. */
   staysAbandoned(): void {
     const key = workflowInfo().firstExecutionRunId;
     this.#add({ action: 'abandon', reason: unliftedText, key });

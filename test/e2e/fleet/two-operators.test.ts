@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
   test('to pause a member and stop its fleet outlasts a colleague’s resume', async () => {
     const replica = { cluster: 'kv', member: 'n2' };
     const stopHook = await fleet.holdStop('kv');
-    const files = await fleet.files({ finalize: 'per-cluster' });
+    const files = await fleet.files({ finalize: 'manual' });
     await fleet.cli('fleet', 'start', 'prod', ...files, '--clusters', 'kv');
     await stopHook.reached();
     expect(await as('ann', 'pause kv/n2 --reason repair')).toMatch(/^0 /);
@@ -75,6 +75,11 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     expect(await untilPaused()).toMatchObject({ phase });
 
     expect(await as('ann', 'resume kv/n2')).toMatch(/^0 .*lifted: ann paused/s);
+    await fleet.until('prod', 'its soak', ({ waiting }) => waiting?.kind === 'finalize');
+    expect(await as('bob', 'fleet rollback prod --dry-run')).toBe(
+      '0 nothing was changed; the rollback stops and restarts this serving node: kv/n2\n',
+    );
+    expect(await as('ann', 'fleet finalize prod --yes')).toMatch(/^0 /);
     expect(await fleet.outcome('prod')).toBe('finalized');
   });
 

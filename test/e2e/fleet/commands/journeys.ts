@@ -17,6 +17,7 @@ import type {
   MigrationStatus,
 } from '../../../../workflows/messages.ts';
 import { eventually, statusOf } from '../../support/eventually.ts';
+import { advisedForm } from '../../support/advised-resume.ts';
 import type { FleetEnvironment } from '../fleet-environment.ts';
 
 type Condition = (fleet: FleetEnvironment) => Promise<boolean>;
@@ -225,7 +226,11 @@ const wholeFleet: Case[] = [
   },
   ...pausesAndThrottles('fleet ', 'f', (holds) => ofFleet('f', holds)),
   { line: 'fleet stop f', holds: ofFleet('f', waits('stopped')) },
-  { line: 'fleet resume f', holds: ofFleet('f', waits('wave-approval')) },
+  {
+    line: 'fleet resume f --lift',
+    more: async ({ client }) => [(await advisedForm(client, 'f')).lift?.join(',') ?? ''],
+    holds: ofFleet('f', waits('wave-approval')),
+  },
   { line: 'fleet skip f f3', holds: ofFleet('f', ({ counts }) => counts.skipped === 1) },
   {
     line: 'fleet approve f',
