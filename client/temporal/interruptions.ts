@@ -7,7 +7,12 @@ import type { PlacedReplica } from '../../control/runs/recall-run.ts';
 import { liftOf } from '../../core/decisions/decision.ts';
 import { holdsOf } from '../../core/decisions/ledger.ts';
 import { fail, hasCode } from '../../core/errors.ts';
-import { controlTaskQueue } from '../../core/ids.ts';
+import {
+  clusterWorkflowId,
+  controlTaskQueue,
+  rolloutIdOf,
+  type ReplicaName,
+} from '../../core/ids.ts';
 import { freezesBefore } from '../../core/migration/freezes.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
@@ -19,7 +24,7 @@ import type { Accepted, Resuming } from '../../workflows/messages.ts';
 import { FreezeReader } from '../freezes/freeze-reader.ts';
 import { findInterrupted, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { readSituation } from '../resume/read-situation.ts';
-import { continueRun, type ResumeRequest } from '../resume/resume-run.ts';
+import { continueRun, type Continuer, type ResumeRequest } from '../resume/resume-run.ts';
 import type { Revival } from '../resume/rollout-revival.ts';
 import { askingOnce } from '../resume/run-sources.ts';
 import { needsSituation } from '../resume/source-facts.ts';
@@ -163,21 +168,35 @@ export class Interruptions {
       if (run.placed === undefined) return this.#startRollout(run, given);
       return (await startMigration?.(run, given))?.fresh !== false;
     };
-    const continuePart = (
-      rollout: { workflowId: string; id: string },
-      part: string,
-      lift: readonly string[],
-    ) => {
-      const text = subjectText(rollout.workflowId);
-      const notRunning = async () => fail('run.interrupted', { subject: text, state: 'closed' });
-      const update = { name: 'continuePart', options, extra: { part, lift }, notRunning };
-      return this.#calls.update({ ...rollout, text }, { ...update, decides: { kind: 'resume' } });
-    };
+    const continuePart: Continuer['continuePart'] = (rollout, part, lift) =>
+      this.#continuePart(rollout, { part, lift }, options);
     return continueRun(
       { sources: this.sources, by: resume.by, start, continuePart },
       subject,
       options,
     );
+  }
+
+  /** Tells a member's running cluster of a lift that a start from the record has carried out. */
+  async passLiftUp(
+    { replica, migrationId }: { readonly replica: ReplicaName; readonly migrationId: string },
+    lift: readonly string[],
+  ): Promise<void> {
+    const [workflowId, id] = [clusterWorkflowId(replica.cluster), rolloutIdOf(migrationId)];
+    const cluster = id === null || lift.length === 0 ? null : await this.sources.latest(workflowId);
+    if (id !== null && cluster?.run === 'running' && cluster.id === id)
+      await this.#continuePart({ workflowId, id }, { part: replica.member, lift }, {});
+  }
+
+  #continuePart(
+    rollout: { workflowId: string; id: string },
+    extra: { part: string; lift: readonly string[] },
+    options: OperationOptions,
+  ): Promise<Accepted> {
+    const text = subjectText(rollout.workflowId);
+    const notRunning = async () => fail('run.interrupted', { subject: text, state: 'closed' });
+    const update = { name: 'continuePart', options, extra, notRunning };
+    return this.#calls.update({ ...rollout, text }, { ...update, decides: { kind: 'resume' } });
   }
 
   async #startRollout(run: InterruptedRun, resume: Resume): Promise<boolean> {

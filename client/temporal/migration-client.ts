@@ -75,8 +75,10 @@ export class MigrationClient implements Migrations {
    * @throws `usage.invalid`; `migration.conflict` when the id was used with another input;
    *   `migration.illegal-action` when another migration of the replica runs; `agent.duplicate`
    */
-  start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
-    return this.#starter.start(request, options);
+  async start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
+    const started = await this.#starter.start(request, options);
+    await this.#interruptions.passLiftUp(started, options.lift ?? []);
+    return started;
   }
 
   /**

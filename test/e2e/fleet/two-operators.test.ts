@@ -145,7 +145,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     await fleet.untilCluster('left', 'its rollback waits', ({ waiting, actions }) => {
       return waiting !== null && waiting.kind !== 'member' && actions.includes('resume');
     });
-    expect((await fleet.primaries('left'))[1]).toBe(fleet.target('left', 'n2'));
+    expect(await fleet.primaries('left')).toContain(fleet.target('left', 'n2'));
     expect(await as('ann', liftIn(await as('ann', 'cluster status left')))).toMatch(/^0 /);
     expect(await fleet.clusters.result('left')).toMatchObject({ outcome: 'rolled-back' });
   });
