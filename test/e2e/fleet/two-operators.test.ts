@@ -145,7 +145,8 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     await fleet.untilCluster('left', 'its rollback waits', ({ waiting, actions }) => {
       return waiting !== null && waiting.kind !== 'member' && actions.includes('resume');
     });
-    expect(await fleet.primaries('left')).toContain(fleet.target('left', 'n2'));
+    const record = await fleet.storeOf('left', 'n2').read();
+    expect(record?.primary.uris.log).toBe(fleet.target('left', 'n2'));
     expect(await as('ann', liftIn(await as('ann', 'cluster status left')))).toMatch(/^0 /);
     expect(await fleet.clusters.result('left')).toMatchObject({ outcome: 'rolled-back' });
   });
