@@ -6,6 +6,7 @@ import { expect } from 'vitest';
 import { fleetFailures } from '../../../client/health/failed-run.ts';
 import { fleetView, type FleetView } from '../../../core/view/fleet-view.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { printedLift } from '../support/advised-resume.ts';
 import type { FleetEnvironment } from './fleet-environment.ts';
 
 /** For three machines, of which m3 has a/n3 and b/n2. */
@@ -142,7 +143,10 @@ async function returnAndRebuild(fleet: FleetEnvironment): Promise<void> {
   await fleet.cli('fleet', 'start', 'f', '--id', 'r2', ...files);
   await fleet.untilNotified(/a was skipped.*r1-s1 owns n2/);
   expect(await fleet.storeOf('a', 'n2').read()).toEqual(record);
-  await typeQuoted((await fleet.notices()).find((text) => text.includes('a was skipped')));
+  // Giving the member up has abandoned its migration, so the first command prints the second.
+  const skipped = (await fleet.notices()).find((text) => text.includes('a was skipped'));
+  const refusal = await typeQuoted(skipped).catch(({ stdout }: { stdout: string }) => stdout);
+  await fleet.cli(...printedLift(refusal));
   await fleet.untilReplica(replica, 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
   await fleet.migrations.finalize(replica);
   expect(await fleet.migrations.result(replica)).toMatchObject({ outcome: 'finalized' });
