@@ -47,8 +47,8 @@ const dryRun = new Option('--dry-run', 'only say which serving nodes it would st
 ]);
 
 const resumeHelp = `
-Exit code ${exitCodes.needsOperator}: a stop, another pause or a member's rollback still stands. The output names it, and
-prints the --lift that ends it.`;
+Exit code ${exitCodes.needsOperator}: a stop, another pause or a member's rollback still stands.
+The output names it, and prints the --lift that ends it.`;
 
 const resumeOptions = [
   new Option(
