@@ -106,6 +106,19 @@ describe.for([
   });
 });
 
+test('a cluster whose members were all rolled back one by one survives a plain resume', async () => {
+  const { fleet, situation, bobResumes } = await twoOperators({ clusters: 2 });
+  await fleet.waits(run, 'finalize');
+  for (const name of ['n1', 'n2', 'n3']) {
+    await fleet.request(`replica/c1/${name}`, 'rollback', ann);
+    await fleet.after(`c1/${name} probe-back`);
+    await fleet.pass(minuteMs);
+  }
+  await bobResumes(run);
+  expect(fleet.did('stop')).toHaveLength(6);
+  expect((await situation()).decided?.map(({ by }) => by)).toContain('ann');
+});
+
 describe('an abandoned member', () => {
   test('stays abandoned through resumes and its cluster’s rollback', async () => {
     const { fleet, situation, bobResumes, bobFollows } = await twoOperators();
