@@ -2,6 +2,8 @@
  * Remembers that a check of finalize has found the target damaged (CUT-18). A node that continues
  * on such a target hides the damage with its next snapshot, so no later read can clear the doubt.
  * A refused finalize has no result in the record, so the journal keeps the finding.
+ *
+ * On a full disk, the journal uses the reserved space (SPACE-2).
  */
 import { messageOf } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';

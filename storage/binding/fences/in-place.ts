@@ -5,6 +5,9 @@
  * The two may have different paths there: `local:///data/a` has three directories below `/data/a`,
  * and `rocksdb:///data/a` is `/data/a` itself. The enclosing directory is then fenced and parked
  * for both, so that a single exchange replaces one layout by the other.
+ *
+ * A copy takes the path only by an exchange with that fence, after the `repoint` hook has named its
+ * family.
  */
 import { basename, dirname } from 'node:path';
 

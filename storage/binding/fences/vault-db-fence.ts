@@ -14,6 +14,8 @@
  * The old file is retired before the new one takes the path, and nothing here moves a retired file.
  * So the old file cannot return after Vault has written to the new one. Each function may be
  * repeated after a crash. Callers hold `record.lock` and have checked their token (OPS-5).
+ *
+ * The file is fenced and unfenced before the log, so Vault cannot serve on a mixed pair (CUT-17).
  */
 import { dirname } from 'node:path';
 

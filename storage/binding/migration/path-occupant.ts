@@ -2,6 +2,9 @@
  * Tells source and target of a migration in place apart (CUT-15). Their path does not, and in a
  * compaction neither do their URIs. The disk is asked and not the record, because a step may have
  * been interrupted, and the disk may have been restored.
+ *
+ * The directory at the path is the copy whose parked name is vacant. If both names are vacant, the
+ * stamp decides. If both are taken, the directory is neither copy.
  */
 import { inPlaceContractVersion } from '../../../core/ids.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';

@@ -7,6 +7,9 @@
  * `quorumshift-generation.json` in the instance's first directory; every family ignores the name.
  * Nothing is written into an instance that Quorumshift did not create (I12): its stamp is a file
  * beside that directory, `<directory>.quorumshift-generation.json`.
+ *
+ * A storage host makes the stamp durable before it acknowledges anything under that generation, and
+ * renews an older stamp when it opens the instance.
  */
 import { dirname, join } from 'node:path';
 

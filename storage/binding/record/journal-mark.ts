@@ -2,6 +2,9 @@
  * Recognises a machine that went back in time (CUT-20). A workflow remembers the journal line of
  * the last step that it saw. Each line holds the hash of its predecessor, so a journal that has
  * that line has the same past. Counters would not do, because a recovery raises them again.
+ *
+ * `recover` and rescues only append to the journal, so they neither look like a revert nor hide
+ * one. A workflow that replaces another gets the line from its rollout or from the previous run.
  */
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';

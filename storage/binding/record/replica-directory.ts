@@ -1,4 +1,8 @@
-/** The files that the state directory keeps for each replica. */
+/**
+ * The files that the state directory keeps for each replica.
+ *
+ * The process that writes to an instance takes `lock` before it reads the record (CUT-3).
+ */
 import { join } from 'node:path';
 
 import type { ReplicaName } from '../../../core/ids.ts';
