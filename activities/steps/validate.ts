@@ -2,6 +2,8 @@
  * Validates the published target: reads both instances back and compares them (EQ-3). If they are
  * equal, a proof file is made durable before the record names it. If they differ, a report is kept,
  * and the same write of the record says that the migration rolls back.
+ *
+ * An unreadable target counts as different, so a copy with wrong checksums is rolled back.
  */
 import { join } from 'node:path';
 

@@ -2,6 +2,8 @@
  * `resume --from-record` and `rollback --from-record`: a new workflow adopts the record on this
  * machine, and continues or rolls back. They use Temporal directly, because only an administrator
  * can read the record.
+ *
+ * A rollback is passed in the workflow's input, so that no forward step runs first.
  */
 import type { StartedMigration } from '../../client/migrations.ts';
 import { namingCommand } from '../../client/resume/abandoned-run.ts';

@@ -3,6 +3,10 @@
  * The Temporal server accepts more, and reads some expressions differently: its day fields must
  * both match, `#` begins a comment, a sixth field is the year, `5/15` continues to the end of the
  * field.
+ *
+ * `cron-parser` is not used, because it would change stored schedules. That package runs on days
+ * that match either day field even if one of them is `*` with a step. It also refuses `saturday`,
+ * and overlapping lists such as `0,7`.
  */
 
 interface Field {

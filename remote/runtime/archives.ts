@@ -1,4 +1,8 @@
-/** Writes and reads gzipped tar archives in memory, so that the system's `tar` does not matter. */
+/**
+ * Writes and reads gzipped tar archives in memory, so that the system's `tar` does not matter.
+ *
+ * BSD's `tar` cannot write the same bytes twice, so this file uses `modern-tar`.
+ */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,6 +1,9 @@
 /**
  * Loads all native packages in one place. Their loaders are long, and an `import` scans each loader
  * for export names, which would take a sixth of the time of a short command.
+ *
+ * Digests use `@napi-rs/blake-hash`, because BLAKE3 takes less CPU than Node's SHA-256. The package
+ * stays at 1.3.4, because 1.3.6 did not install for arm64.
  */
 import { createRequire } from 'node:module';
 

@@ -3,6 +3,9 @@
  * libsql 0.5.29 closes it twice. The second time it reads freed memory, which can crash the process
  * (https://github.com/tursodatabase/libsql/issues/2251). If a statement is the last to go, it is
  * closed once. So each connection keeps one statement alive until it has been closed.
+ *
+ * libsql is used because it is prebuilt for every supported Node. It ignores `readonly`, so a
+ * reader needs `?mode=ro`.
  */
 // oxlint-disable-next-line no-restricted-imports -- the one place that opens connections
 import Database from 'libsql';

@@ -1,4 +1,8 @@
-/** Downloads over HTTP, through the proxy that the usual variables name. `fetch` ignores them. */
+/**
+ * Downloads over HTTP, through the proxy that the usual variables name. `fetch` ignores them.
+ *
+ * `undici` stays below version 8, which needs Node 22.
+ */
 import type { Dispatcher } from 'undici';
 
 import { messageOf } from '../../core/errors.ts';

@@ -1,4 +1,9 @@
-/** A rollout's view of its members, each from the newest report of its migration. Pure. */
+/**
+ * A rollout's view of its members, each from the newest report of its migration. Pure.
+ *
+ * A member has no single union of stages, because its position, its rollback and its finalize all
+ * outlast a failure and a retry.
+ */
 import { totalEffect, type Effect, type WithEffect } from '../../core/migration/compaction.ts';
 import { isFailedStart } from '../../core/migration/failure-consequences.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';

@@ -1,4 +1,11 @@
-/** Opens and closes RocksDB with our options. This is the only file that loads its package. */
+/**
+ * Opens and closes RocksDB with our options. This is the only file that loads its package.
+ *
+ * `@salto-io/rocksdb` turns off `paranoid_checks` and the checksums of scans, so its results must
+ * be checked. It stays because the other bindings cannot read Snappy, do not run on every supported
+ * Node, or write tables that earlier releases and a service's RocksDB 7.8 cannot read. None exports
+ * RocksDB's C API.
+ */
 import { join } from 'node:path';
 
 import type RocksDb from '@salto-io/rocksdb';

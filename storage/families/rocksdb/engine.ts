@@ -1,5 +1,5 @@
 /**
- * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb (docs/internals/decisions.md).
+ * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb (database.ts says why).
  *
  *     "R" <name>                          record
  *     "e" <first index, u64 big-endian>   chunk (chunk-value.ts)

@@ -3,6 +3,8 @@
  * continue as new on another queue. That is one write of the server, so the run is never without a
  * workflow, and it keeps its id, its memo and whoever waits for its result. The server refuses the
  * answer if a signal has arrived since the task began, and then issues another task.
+ *
+ * Unlike a termination and a resume, this needs no stored intent and no signing key.
  */
 import { status } from '@grpc/grpc-js';
 import type { Client } from '@temporalio/client';
