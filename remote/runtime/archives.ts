@@ -1,8 +1,4 @@
-/**
- * Writes and reads gzipped tar archives in memory, so that the system's `tar` does not matter.
- *
- * BSD's `tar` cannot write the same bytes twice, so this file uses `modern-tar`.
- */
+/** Writes and reads gzipped tar archives in memory, so that the system's `tar` does not matter. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
