@@ -11,7 +11,7 @@ import type { OriginTable } from '../reports/origin-table.ts';
 import type { ReportTable } from '../reports/report-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
-import { DecisionTable } from '../runs/decision-table.ts';
+import type { DecisionTable } from '../runs/decision-table.ts';
 import type { KeptRunTable } from '../runs/kept-run-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { ScheduleTable } from './schedule-table.ts';

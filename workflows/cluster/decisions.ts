@@ -1,11 +1,13 @@
 /** What the decisions in its ledger mean for a cluster's rollout and its members (OPS-16). Pure. */
 import {
+  decisionOf,
   idsOf,
   isHold,
   isPlaceholder,
   liftOf,
   type Authored,
   type Decision,
+  type DecisionRequest,
 } from '../../core/decisions/decision.ts';
 import {
   concerning,
@@ -85,6 +87,14 @@ export function obeyRollbacks(state: ClusterState): void {
     )
       rollBack(state, member.spec.member, { by, reason });
   }
+}
+
+/** Records a person's skip of the member, which replaces its rollback. */
+export function noteSkip(state: ClusterState, member: Member, given: DecisionRequest): void {
+  const subject = memberSubject(state, member);
+  endDecisions(state, (one) => one.subject === subject && one.kind === 'rolled-back', given);
+  if (decisionAbout(state, member, 'skipped') === undefined)
+    takeDecisions(state, [decisionOf('skipped', subject, given)]);
 }
 
 /** Ends these decisions about the cluster or its members. */

@@ -7,7 +7,7 @@ import { isHeld, requireNamed, requireRoom } from '../shared/decisions.ts';
 import { passOf, requireGate } from '../shared/gate-passes.ts';
 import { refuse, type PendingRequest, type RequestTable } from '../shared/requests.ts';
 import { unfinishedBesides } from './amendment.ts';
-import { endDecisions, takeDecisions } from './decisions.ts';
+import { noteSkip, takeDecisions } from './decisions.ts';
 import { deletedOf } from './departure-advice.ts';
 import { forgetRefusal } from './departures.ts';
 import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
@@ -158,16 +158,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (member && departed === true) {
         const fate = member.removal.isRebuilt ? 'was rebuilt' : 'has left the group';
         const reason = `${name} ${fate} and was given up; its copies were not deleted`;
-        if (deletedOf(state).includes(name)) requestDrop(state, by);
-        else if (member.stage !== 'finalized') giveUpAsGone(member, { by, reason });
-        return;
+        if (deletedOf(state).includes(name)) return requestDrop(state, by);
+        if (member.stage === 'finalized') return;
+        giveUpAsGone(member, { by, reason });
+        return noteSkip(state, member, given);
       }
       if (member === undefined || !canBeSkipped(member)) return;
       skipForOperator(member);
-      const subject = memberSubject(state, member);
-      endDecisions(state, (one) => one.subject === subject && one.kind === 'rolled-back', given);
-      if (decisionAbout(state, member, 'skipped') === undefined)
-        takeDecisions(state, [decisionOf('skipped', subject, given)]);
+      noteSkip(state, member, given);
       repeatPreflight(state);
       forgetRefusal(state, member);
     },

@@ -40,7 +40,7 @@ import { reasonOf, show, showReplica } from './shown.ts';
 import { countSoak } from './soak-time.ts';
 import { watchingSpace } from './space-watch.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
-import { StoredMigration } from './stored-migration.ts';
+import type { StoredMigration } from './stored-migration.ts';
 
 export async function migrateReplica(
   argument: MigrateReplicaRequest | MigrationCheckpoint,

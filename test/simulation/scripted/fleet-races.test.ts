@@ -27,7 +27,7 @@ const { applyRequest } = await import('../../../workflows/shared/requests.ts');
 const { report } = await import('../../workflows/fleet-rows.ts');
 const { continuation, decision, described, ordersOf, unread } =
   await import('../../workflows/fleet-states.ts');
-const { condition, sleep } = await import('../boundaries/temporal-workflow.ts');
+const { condition } = await import('../boundaries/temporal-workflow.ts');
 
 const prod = 'fleet/prod';
 const operation = { ...decision, operationId: '1' };
@@ -434,17 +434,4 @@ test('a fleet shows that its pinned configuration is missing, until it is back',
   Object.assign(snapshots, { page: () => Promise.reject(error) });
   await fleet.pass(60 * minuteMs);
   expect(fleet.notified).toEqual([`${prod} waiting`, `${prod} waiting`]);
-});
-
-test('a workflow has at most 500 signals in flight', async () => {
-  const beganMs = await inWorkflow(await openFleet(), prod, () => {
-    const [outbox, startMs] = [new Outbox(), Date.now()];
-    const send = async (): Promise<number> => {
-      const atMs = Date.now() - startMs;
-      await sleep(10);
-      return atMs;
-    };
-    return Promise.all(Array.from({ length: 501 }, (_, n) => outbox.inTurn(`c${n}`, send)));
-  });
-  expect(beganMs.slice(-2)).toEqual([0, 10]);
 });

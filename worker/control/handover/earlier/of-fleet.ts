@@ -20,7 +20,6 @@ import {
   fromState,
   receivedRequests,
   termFields,
-  unhandledHolds,
 } from './received-requests.ts';
 import { earlierFleet, type EarlierFleet } from './rollout-argument.ts';
 import {
