@@ -21,6 +21,8 @@ const { values } = parseArgs({
   options: {
     against: { type: 'string' },
     runs: { type: 'string', default: '3' },
+    /** Keeps the packed agent from the first run on, as an operator's machine does. */
+    cached: { type: 'boolean', default: false },
     /** Also prints the commands' lines, each with its second. */
     steps: { type: 'boolean', default: false },
   },
@@ -62,22 +64,16 @@ async function migrate(checkout: string, option: string): Promise<Timeline> {
 const parts = [
   'A first `migrate`, until its rollout starts',
   'The same command, after its result',
-  '`--finalize`, until it follows the rollout',
-  'The rest of `--finalize`',
+  '`--finalize`',
   'All of these',
 ];
 
 async function secondsOfParts(checkout: string): Promise<number[]> {
-  await cluster.network.operator.run('rm -rf cache');
+  if (!values.cached) await cluster.network.operator.run('rm -rf cache');
   await cluster.untilHealthy();
   const first = await migrate(checkout, '--compact --soak 1');
   const last = await migrate(checkout, '--finalize');
-  const seconds = [
-    first.following,
-    first.exit - first.result,
-    last.following,
-    last.exit - last.following,
-  ];
+  const seconds = [first.following, first.exit - first.result, last.exit];
   return [...seconds, seconds.reduce((sum, part) => sum + part)];
 }
 

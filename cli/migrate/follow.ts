@@ -46,7 +46,7 @@ export interface Followed {
   readonly lowDisks: LowDisks;
   readonly stuck?: StuckWorkflows;
   readonly display: Display;
-  readonly page: string;
+  readonly page: string | null;
   readonly mayAsk: boolean;
   /** The overrides of this command. `reverted-machine` is removed once it has been sent. */
   readonly allowed?: Set<Override>;
@@ -218,7 +218,8 @@ async function blocksFinalize({ machines, display }: Followed): Promise<boolean>
 
 function show({ display, job, page }: Followed, seen: Look, { decision }: Wish): void {
   const progress = { ...seen, job, isFinalizing: decision === 'finalize' };
-  display.show(`${progressTable(progress)}\nweb page ${page}`, progressEvents(progress));
+  const link = page === null ? '' : `\nweb page ${page}`;
+  display.show(`${progressTable(progress)}${link}`, progressEvents(progress));
 }
 
 /** @returns false if an abandon or a rollback stands that the operator does not want to undo */

@@ -33,9 +33,6 @@ import {
   temporalFailure,
   temporalTarget,
 } from '../../worker/temporal/temporal-connection.ts';
-import { serveApi } from '../commands/api.ts';
-import { processToken } from '../commands/token.ts';
-import { identity } from '../connection/identity.ts';
 import { jobGate } from './job-rollout.ts';
 import { usage, type MigrateOptions } from './options.ts';
 import { ask } from './text/prompts.ts';
@@ -78,9 +75,13 @@ Do you trust every account and program on this machine?`;
 }
 
 /** No step runs before `admitAgents`. Call {@link requireTemporal} first. */
-export async function startControlPlane(machines: Machines, directory: string, gate?: string) {
+export async function startControlPlane(
+  machines: Machines,
+  directory: string,
+  { gate, finalize }: Pick<MigrateOptions, 'gate' | 'finalize'>,
+) {
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  await enroll(machines, directory);
+  const port = await serverPort(directory);
   const control = controlConfigSchema.parse({
     controlDir: join(directory, 'control'),
     keyDir: directory,
@@ -96,32 +97,36 @@ export async function startControlPlane(machines: Machines, directory: string, g
     }),
   });
   const logFile = openSync(join(directory, 'log'), 'a');
+  // The servers start their agents while this machine starts Temporal.
+  const enrolled = enroll(machines, directory);
+  const allStarted = Promise.allSettled([enrolled]);
   const dev = await startDev({
     config: agentConfigSchema.parse({ host: 'operator', stateDir: directory, roots: [directory] }),
     agent: false,
     control,
-    port: await serverPort(directory),
+    port,
+    onServer: () => enrolled,
     log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
-  });
+  }).finally(() => allStarted);
   const client = await connectClient(dev);
-  const api = await serveApi(dev, control, join(directory, 'log'));
-  const reason = 'for the web page, while migrate runs';
-  const token = await processToken(api.store, { name: 'migrate-page', role: 'admin', reason });
+  // A finalize takes seconds, so it spares the time to load and start the API.
+  const pages = finalize === true ? null : await import('./own-page.ts');
+  const page = await pages?.servePage(dev, control, join(directory, 'log'));
   return {
     clientOptions: { client, keyDir: directory },
     address: dev.address,
     namespace: dev.namespace,
-    page: `${api.url}/#token=${token.secret}`,
+    page: page?.address ?? null,
     /** Resolves when every agent polls. */
     admitAgents: () =>
       machines.each((link, host) => link.admitAgent(temporalGateway(client, host), dev.namespace)),
     ended: dev.ended,
-    showOnPage: (inventory: DeclaredInventory) => api.store.inventories.put(inventory, identity()),
+    showOnPage: (inventory: DeclaredInventory) => page?.show(inventory),
     stop: async () => {
       try {
-        await token.revoke();
+        await page?.close();
       } finally {
-        await Promise.allSettled([api.close(), client.connection.close()]);
+        await client.connection.close().catch(() => {});
         await dev.stop();
       }
     },

@@ -77,7 +77,7 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
   try {
     const told = isContinued && tellRecords({ ...command, job }, options.finalize === true);
     plane = await awaiting(command, 'the control plane to start', () =>
-      startControlPlane(machines, directory, options.gate),
+      startControlPlane(machines, directory, options),
     );
     const records = await told;
     const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
@@ -223,7 +223,7 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
 async function carryOut(running: Running, isContinued: boolean): Promise<boolean> {
   const { options, machines, display, job, plane } = running;
   const { cluster, rolloutId } = job.rollout;
-  display.say(`web page: ${plane.page}`);
+  if (plane.page !== null) display.say(`web page: ${plane.page}`);
   const watch = new ServerWatch(machines, job.rollout);
   const ending = await followToEnd(running, watch, isContinued);
   display.end();

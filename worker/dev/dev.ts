@@ -48,8 +48,8 @@ export interface DevOptions {
   /** Defaults to free ports. */
   readonly port?: number;
   readonly uiPort?: number;
-  /** Called before any worker polls, with the directory of the keys that it has made, if any. */
-  readonly onServer?: (server: TemporalTarget, ownKeyDir: string | undefined) => void;
+  /** Awaited before any worker polls, with the directory of the keys that it has made, if any. */
+  readonly onServer?: (server: TemporalTarget, ownKeyDir: string | undefined) => unknown;
   /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
   /** Called, in addition to logging, when the agent has exited unexpectedly. */
@@ -71,7 +71,7 @@ export async function startDev(options: DevOptions): Promise<DevEnvironment> {
     const keyed = await withOwnKeys(options);
     const server = await startServer(options);
     try {
-      options.onServer?.(server, keyed?.control.keyDir);
+      await options.onServer?.(server, keyed?.control.keyDir);
       const workers = await startWorkers(server, { ...options, ...keyed });
       server.endStartup?.();
       return {
