@@ -35,20 +35,32 @@ interface Outlook {
   readonly freezesOf: (clusters: readonly string[]) => WithFreezes;
 }
 
+/** Temporal takes tens of milliseconds to describe a schedule. */
+const plannedAtOnce = 10;
+
 export async function planSchedules(
   planning: Planning,
   declared: FleetFile['schedules'],
   outlook: Outlook,
 ): Promise<{ deletions: ApplyStep[]; puts: ApplyStep[] }> {
-  const { editor } = planning;
+  const { editor, problems } = planning;
   const puts: ApplyStep[] = [];
   if (declared === null) return { deletions: [], puts };
-  for (const [name, given] of Object.entries(declared)) {
-    if (planning.problems.length >= maxProblems) break;
-    try {
-      puts.push(...(await planSchedule(planning, name, given, outlook)));
-    } catch (error) {
-      noteRefusal(planning, ['schedules', name, ...keyOf(error, given)], error);
+  const entries = Object.entries(declared);
+  for (let at = 0; at < entries.length && problems.length < maxProblems; at += plannedAtOnce) {
+    const batch = entries.slice(at, at + plannedAtOnce).map(([name, given]) => {
+      const notes: string[] = [];
+      return { name, given, notes, steps: planSchedule({ editor, notes }, name, given, outlook) };
+    });
+    await Promise.allSettled(batch.map(({ steps }) => steps));
+    // The results keep the order of the file.
+    for (const { name, given, notes, steps } of batch) {
+      try {
+        puts.push(...(await steps));
+        planning.notes.push(...notes);
+      } catch (error) {
+        noteRefusal(planning, ['schedules', name, ...keyOf(error, given)], error);
+      }
     }
   }
   const pruned: string[] = [];
@@ -99,7 +111,7 @@ function definitionOf(editor: Editor, schedule: string): Promise<FleetSchedule |
 }
 
 async function planSchedule(
-  { editor, notes }: Planning,
+  { editor, notes }: Pick<Planning, 'editor' | 'notes'>,
   schedule: string,
   { paused, note, reason, followInventory = false, ...rest }: FileSchedule,
   { inventory, freezesOf }: Outlook,
