@@ -148,6 +148,6 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     const record = await fleet.storeOf('left', 'n2').read();
     expect(record?.primary.uris.log).toBe(fleet.target('left', 'n2'));
     expect(await as('ann', liftIn(await as('ann', 'cluster status left')))).toMatch(/^0 /);
-    expect(await fleet.clusters.result('left')).toMatchObject({ outcome: 'rolled-back' });
+    expect((await fleet.clusters.result('left')).members).toMatchObject({ n2: 'rolled-back' });
   });
 });
