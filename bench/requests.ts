@@ -56,11 +56,15 @@ async function paired(request: Request): Promise<{ seconds: number; ratio: numbe
   return { seconds: median(pairs.map(({ own }) => own)), ratio };
 }
 
+async function readJson<Content>(name: string): Promise<Content> {
+  return JSON.parse(await readFile(fleet.path(name), 'utf8')) as Content;
+}
+
 /** Writes a fleet's file, whose further clusters exist only in it. @returns its text */
 async function writeFleetFile(size: number): Promise<string> {
-  const read = async (name: string) => JSON.parse(await readFile(fleet.path(name), 'utf8'));
-  const [inventory, policy] = [await read('inventory.yaml'), await read('policy.yaml')];
-  const member = (cluster: number, name: string) => [
+  const inventory = await readJson<{ clusters: Record<string, object> }>('inventory.yaml');
+  const policy = await readJson<object>('policy.yaml');
+  const member = (cluster: number, name: string): [string, object] => [
     name,
     { host: 'm1', source: `rocksdb://${fleet.path('data', 'm1', `${cluster}${name}`)}` },
   ];
@@ -68,7 +72,7 @@ async function writeFleetFile(size: number): Promise<string> {
     const members = Object.fromEntries(['n1', 'n2', 'n3'].map((name) => member(n, name)));
     inventory.clusters[`c${n}`] = { members };
   }
-  const schedules = Array.from({ length: Math.ceil(size / 20) }, (_, n) => [
+  const schedules = Array.from({ length: Math.ceil(size / 20) }, (_, n): [string, object] => [
     `s${n}`,
     { fleet: `f${n}`, selection: { clusters: ['ended'] }, when: { cron: ['0 3 1 1 *'] }, policy },
   ]);
@@ -136,12 +140,12 @@ async function secondsAfterLift(): Promise<number> {
 await provideToolchains(['test/web/scheduled-runs.test.ts'], { install: true });
 const clusters = ['soaking', 'ended', 'frozen'];
 const fleet = await FleetEnvironment.create({ machines: 1, clusters, withOneLeft: clusters });
-const control: object = JSON.parse(await readFile(fleet.path('control.json'), 'utf8'));
+const control = await readJson<object>('control.json');
 const gates = { open: { exec: ['true'] } };
 await writeFile(fleet.path('control.json'), JSON.stringify({ ...control, gates }));
 await fleet.run([...fleet.processes, 'api']);
 const made = await fleet.cli('token', 'create', 'bench', '--role', 'admin', '-o', 'json');
-const { secret: token }: { secret: string } = JSON.parse(made);
+const { secret: token } = JSON.parse(made) as { secret: string };
 const api = new HttpControlPlane({ url: fleet.apiUrl, token });
 const executablePath = findOnPath('chromium') ?? '';
 const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });

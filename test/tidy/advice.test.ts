@@ -12,7 +12,7 @@ const comments = /^\s*(?:\/\/|\/?\*).*$/gm;
 
 test('no error, status or notification advises a plain resume [OPS-16]', () => {
   const files = sourceFiles(['.ts', '.tsx', '.yaml']).filter(
-    ({ path }) => !path.startsWith('test/'),
+    ({ path }) => !/^(test|bench)\//.test(path),
   );
   expect(files.map(({ path }) => path)).toContain('core/error-codes/migration.ts');
   const found = files.flatMap(({ path, text }) =>
