@@ -107,7 +107,11 @@ export async function startControlPlane(
     port,
     onServer: () => enrolled,
     log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
-  }).finally(() => allStarted);
+  }).catch(async (error: unknown) => {
+    // No agent may start after the clean-up.
+    await allStarted;
+    throw error;
+  });
   const client = await connectClient(dev);
   // A finalize takes seconds, so it spares the time to load and start the API.
   const pages = finalize === true ? null : await import('./own-page.ts');
