@@ -230,7 +230,10 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     await teams.fleet.kill('m1');
     expect(await done(once, 'migrations', body)).toEqual(started);
     await undecided(once, 'migrations', teams.migration('shared', 'n3'));
-    await done(a, 'migrations/shared/n2/pause');
+    // The node is stopped, and its agent cannot confirm the pause.
+    const paused = await teams.call(a, 'POST /v1/migrations/shared/n2/pause', reason);
+    expect(paused.body).toMatchObject({ code: 'hold.not-on-machine' });
+    await teams.fleet.untilReplica(replica, 'its pause', (status) => status.paused);
     await undecided(a, 'migrations/shared/n2/resume');
   });
 
