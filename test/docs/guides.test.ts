@@ -146,7 +146,7 @@ describe.skipIf(missing('temporal'))(
       expect(await commit(second)).toContain('when.cron: ["0 3 * * sun"] → ["0 4 * * sat"]');
       expect(await fleet.outcome('prod')).toBe('finalized');
       expect(await shell(scriptsIn(scheduling, 'Read the report').join(''))).toMatch(
-        /^0 .*: finalized; \d of 3 members.*by schedule weekly.*kv\/n3 +m1/s,
+        /^0 .*: finalized; \d of 3 members.*who triggered schedule weekly.*kv\/n3 +m1/s,
       );
       expect(await commit(second.replace(/^ {2}sale: .*\n/m, ''))).toMatch(/delete +freeze sale/);
       expect(await plane.freezes.list()).toEqual([]);
