@@ -206,6 +206,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
 
   test('a member that is rolled back on its own screen is rolled back on the others', async () => {
     const page = await site.open('/replicas/orders/n2');
+    await shows(main(page), /Soaking[^]*Roll back/);
     await act(page, 'Roll back', { Reason: 'too slow' });
     await shows(badge(page), /^Rolled back$/);
     await site.go(page, '/clusters/orders');
