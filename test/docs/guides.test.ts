@@ -148,7 +148,7 @@ describe.skipIf(missing('temporal'))(
       expect(await shell(scriptsIn(scheduling, 'Read the report').join(''))).toMatch(
         /^0 .*: finalized; \d of 3 members.*who triggered schedule weekly.*kv\/n3 +m1/s,
       );
-      expect(await commit(second.replace(/^ {2}sale: .*\n/m, ''))).toMatch(/delete +freeze sale/);
+      expect(await commit(second.replace(/\n {2}sale: .*/, ' {}'))).toMatch(/delete +freeze sale/);
       expect(await plane.freezes.list()).toEqual([]);
     });
   },
