@@ -127,9 +127,9 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
   });
 });
 
-test.skipIf(missing('temporal'))(
-  'a new worker answers for a run whose last task had no commands',
-  async () => {
+test.skipIf(missing('temporal')).for([1, 2])(
+  'a new worker answers for a run whose history ends with %i tasks without commands',
+  async (tasks) => {
     installRuntime(quiet);
     const target = await sharedTemporal();
     const client = await connectClient(target);
@@ -154,11 +154,13 @@ test.skipIf(missing('temporal'))(
       await createWorker(options)
     ).runUntil(async () => {
       await handle.query('leaseStatus');
-      await handle.signal('unknown');
-      await eventually('the history ends with a completed task', async () => {
-        const { events } = await handle.fetchHistory();
-        return Boolean(events?.at(-1)?.workflowTaskCompletedEventAttributes);
-      });
+      for (let task = 0; task < tasks; task += 1) {
+        await handle.signal('unknown');
+        await eventually('the history ends with a completed task', async () => {
+          const { events } = await handle.fetchHistory();
+          return Boolean(events?.at(-1)?.workflowTaskCompletedEventAttributes);
+        });
+      }
     });
     // Without a second try, as Temporal's own tools ask.
     const status = await (

@@ -10,8 +10,8 @@
  * again (client/temporal/run-query.ts). It never fails a workflow task or a replay.
  *
  * The events that the code saw last are settled if the SDK has read further, because it stops only
- * at a completed task or at the history's end. It does not read a final completion that has no
- * commands, so in that case the server is asked. An interceptor could not do that.
+ * at a completed task or at the history's end. A final completion without commands may
+ * or may not be read, so there the server is asked. An interceptor could not do that.
  */
 import proto from '@temporalio/proto';
 import { Worker } from '@temporalio/worker';
@@ -54,7 +54,7 @@ export class QueryGuardedWorker extends Worker {
     return handled;
   }
 
-  /** Whether a completed task ends the history after `length` events, or no task can follow. */
+  /** Whether the run has closed, or has no open task and at most a completion after `length`. */
   async #isSettled(
     execution: { readonly workflowId: string; readonly runId: string },
     length: number,
@@ -71,6 +71,7 @@ export class QueryGuardedWorker extends Worker {
       ));
     const info = run?.workflowExecutionInfo;
     if (info?.closeTime) return true;
-    return !run?.pendingWorkflowTask && Number(info?.historyLength) === length + 1;
+    const unread = Number(info?.historyLength) - length;
+    return !run?.pendingWorkflowTask && (unread === 0 || unread === 1);
   }
 }
