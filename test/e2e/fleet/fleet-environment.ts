@@ -115,6 +115,11 @@ export class FleetEnvironment extends ProductEnvironment {
     return {
       reached: () => eventually('a stop hook', async () => existsSync(join(hold, 'reached'))),
       release: () => rm(hold, { recursive: true }),
+      /** The adapter answers as if the node ran, so an agent would not rescue it behind a fence. */
+      cancelled: () =>
+        eventually('the end of the stop', async () =>
+          new RegExp(`${cluster}/\\w+ \\S+: stop: the attempt was stopped`).test(this.log),
+        ),
     };
   }
 

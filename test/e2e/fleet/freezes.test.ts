@@ -110,6 +110,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     await hook.reached();
     for (const id of ['cluster/kv', 'replica/kv/n2']) await fleet.workflow(id).terminate('test');
     await freeze('--all');
+    await hook.cancelled();
     await hook.release();
     await eventually('the rescue', async () => (await fleet.storeOf('kv', 'n2').read())?.lastEnded);
     await fleet.cli('cluster', 'resume', 'kv', '--if-interrupted');

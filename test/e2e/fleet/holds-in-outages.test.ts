@@ -87,6 +87,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
       await stopHook.reached();
       for (const id of [`cluster/${cluster}`, `replica/${cluster}/n2`])
         await fleet.workflow(id).terminate('test');
+      await stopHook.cancelled();
       await stopHook.release();
       if (cluster === 'held')
         expect(await fleet.cli('pause', 'held/n2', '--reason', 'a new disk')).toContain('accepted');
