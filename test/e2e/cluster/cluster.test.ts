@@ -243,10 +243,10 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       );
       expect(stopped.waiting).toMatchObject({
         kind: 'stopped',
-        reason: expect.stringMatching(`${first}: it roll(s|ed) back: too early`),
+        reason: expect.stringMatching(`${first}: .* rolled it back: too early`),
       });
       expect(stopped.actions).toEqual(expect.arrayContaining(['resume', 'skip', 'abandon']));
-      await client.resume('kv');
+      await resumeAsAdvised(client, 'kv');
       await environment.until('the first waits again', waitsForWord(first));
       await client.approve('kv');
       await environment.until('all soak', ({ stage }) => stage === 'soaking');

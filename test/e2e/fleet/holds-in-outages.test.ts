@@ -169,13 +169,13 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     await fleet.startCluster('kv', { finalize: 'per-cluster', replica });
     await stopHook.reached();
     link.cut();
-    await stopHook.release();
     await expect(fleet.cli('pause', 'kv/n2', '--reason', 'a new disk')).rejects.toMatchObject({
       code: 15,
       stderr: expect.stringMatching(/pause\s+--local\s+kv\/n2/),
     });
     const record = () => fleet.storeOf('kv', 'n2').read();
     const rescued = await eventually('the rescue', async () => (await record())?.lastEnded);
+    await stopHook.release();
     link.mend();
     const member = { cluster: 'kv', member: 'n2' };
     await fleet.untilReplica(member, 'its retry is paused', ({ input, waiting }) => {

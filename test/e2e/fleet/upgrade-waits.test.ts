@@ -186,7 +186,8 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     await resumeAsAdvised(clusters, 'paused');
     await resumeAsAdvised(migrations, { cluster: 'paused', member: 'n2' });
     await clusters.resume('failed');
-    await resumeAsAdvised(clusters, 'undone');
+    // Without the API, the earlier release has stored no author, so the rollback is a failure.
+    await clusters.resume('undone');
     await migrations.resume({ cluster: 'single', member: 'n2' });
     const { view } = await site.untilMigration('locked/n2', waitsFor('approval'));
     const proof = view?.proof ?? { digest: '', generation: 0 };
