@@ -302,9 +302,9 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     await page.getByRole('button', { name: 'Finalize', exact: true }).waitFor();
 
     fleet.signal('control', 'SIGSTOP');
-    await page.getByText('No new status since').waitFor();
-    await page.getByText('This status is old').waitFor();
-    expect(await page.locator('.actions > .buttons button').allTextContents()).toEqual([
+    await page.getByText('Not updated for').waitFor();
+    await page.getByText(/You see .* as of/).waitFor();
+    expect(await page.locator('.actions > .buttons button:enabled').allTextContents()).toEqual([
       'Pause',
       'Emergency stop',
     ]);

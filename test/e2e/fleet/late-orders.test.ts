@@ -26,7 +26,7 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     await takeBatch(fleet);
 
     // The batch may be that of a resume, after which no stop stands.
-    if ((await statusOf(client, 'f')).heldBy) await resumeAsAdvised(client, 'f');
+    if ((await statusOf(client, 'f')).stage === 'stopped') await resumeAsAdvised(client, 'f');
     await until(fleet, ({ stage }) => stage !== 'stopped');
     await lost.terminate();
 
