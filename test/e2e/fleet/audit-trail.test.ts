@@ -136,7 +136,8 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
     const lines = await linesWith('stop');
     expect(lines.slice(-2).map(told)).toEqual(['resume by test: ', 'stop by test: test']);
     const status = await statusOf(client, 'f');
-    expect(status).toMatchObject({ stage: 'stopped', paused: true });
+    // The resume has ended only the pause that stood when it arrived.
+    expect(status).toMatchObject({ stage: 'stopped', paused: false });
   });
 
   test.runIf(isLong)(
