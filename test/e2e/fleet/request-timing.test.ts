@@ -14,6 +14,7 @@ import type { ClusterOrder, ClusterStatus, LeaseRequest } from '../../../workflo
 import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
+import { resumeAsAdvised } from '../support/advised-resume.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
@@ -111,6 +112,9 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
     await workflow(clusterWorkflowId('a')).terminate('test');
     // Of a rollout that had been terminated, and is to go back as it begins again.
     await startWith(status, 'clusterOrder', rollback);
+    // A fleet's rollback waits for the cluster's own pause.
+    await until('a', 'it waits', ({ stage, paused }) => stage === 'rolling-back' && paused);
+    await resumeAsAdvised(environment.clusters, 'a');
     expect(await outcome('a')).toBe('rolled-back');
     expect(await environment.primaries('a')).toEqual(
       status.members.map(({ member }) =>
