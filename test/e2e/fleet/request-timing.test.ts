@@ -158,6 +158,8 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
       await rm(fifo);
       await writeFile(fifo, view);
       await workflow(clusterWorkflowId('d')).signal('clusterOrder', rollback);
+      await until('d', 'it has turned back', ({ stage }) => stage === 'rolling-back');
+      await client.resume('d');
       expect(await outcome('d')).toBe('rolled-back');
       expect(await environment.primaries('d')).toEqual([null, null, null]);
     },
