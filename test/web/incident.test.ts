@@ -213,8 +213,9 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     const row = page.locator('.members > li', { hasText: 'n2' });
     await shows(row, /Rolled back[^]*too slow/);
     expect(await row.innerText()).not.toContain('it rolls back');
-    const own = await badge(page).innerText();
-    expect(own).not.toBe('Failed');
+    // The cluster had no other member to migrate, so its rollout ends.
+    const own = 'Partly migrated';
+    await shows(badge(page), own);
     await site.go(page, '/fleets/prod');
     await shows(tile(page, 'orders').locator('.tile-head small'), own);
   });
