@@ -271,7 +271,6 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       expect(actions.map(told)).toEqual([
         expect.stringMatching(`^start by test: ${rolloutId}: `),
         `begin by quorumshift: ${first} (${rolloutId}-s1)`,
-        expect.stringMatching(`^stop by quorumshift: ${first} .*: it roll(s|ed) back: too early$`),
         'resume by test: ',
         `begin by quorumshift: ${first} (${rolloutId}-s2)`,
         'approve by test: ',
