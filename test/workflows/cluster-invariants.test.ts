@@ -31,7 +31,7 @@ const rows: [string, Setup][] = [
     ofStages({ direction: { is: 'back-once-found', decision: asked, pauses: 0 } }),
   ],
   ['no preflight runs before', ofStages({ lifecycle: { is: 'finding' } })],
-  ['or has failed has a migration', ofMember('n1', { stage: 'moving' })],
+  ['or soaks has a migration', ofMember('n1', { stage: 'moving' })],
   ['is of its present migration', ofMember('n2', { migrationId: 'r-s2' })],
   ['a soaking member has a position', ofMember('n2', { movedAs: null })],
   ['no two members have the same position', ofMember('n2', { movedAs: 2 })],

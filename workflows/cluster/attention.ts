@@ -8,7 +8,7 @@ import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import type { Attention } from '../messages.ts';
-import { isHeld, pauseAdvice } from '../shared/decisions.ts';
+import { isHeld, pauseAdvice, runHolds } from '../shared/decisions.ts';
 import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { clusterAccounts } from './accounts.ts';
 import { departureAdvice } from './departure-advice.ts';
@@ -66,7 +66,8 @@ export function needBehindWait(state: ClusterState): Need | null {
   }
   const pause = waitOf({ waiting, paused: hasPause(state) });
   if (pause?.kind === 'paused') {
-    const { reason, next } = pauseAdvice(clusterAccounts(state));
+    const [own, ...parts] = clusterAccounts(state);
+    const { reason, next } = pauseAdvice([{ ...own, holds: runHolds(state) }, ...parts]);
     const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }

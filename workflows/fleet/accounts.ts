@@ -85,5 +85,7 @@ export function holdAdvice(
   state: FleetState,
   clusters: readonly FleetCluster[] = [],
 ): { reason: string; next: string } {
-  return pauseAdvice([ownAccount(state), ...clusters.flatMap((one) => clusterAccounts(one))]);
+  // The account omits the holds until the store has answered, but those of a checkpoint are known.
+  const own = { ...ownAccount(state), holds: runHolds(state) };
+  return pauseAdvice([own, ...clusters.flatMap((one) => clusterAccounts(one))]);
 }

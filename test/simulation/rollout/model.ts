@@ -19,6 +19,9 @@ const forwardSteps = new Set(
 /** A failure has reached the fleet after this, also through slow messages. */
 const reportedMs = 90_000;
 
+/** Temporal repeats a failed attempt within this time, before the workflow hears of it. */
+const nextAttemptMs = 3_000;
+
 /** A permission to stop a member lasts a minute, and travels for some seconds. */
 const permissionMs = 90_000;
 
@@ -196,8 +199,12 @@ export class Model {
   /** Unlike a termination, a handover excuses no retry and no forgotten stop (OPS-24). */
   handedOver(workflowId: string): void {
     this.downtimes.startedOrLost(workflowId, false);
-    for (const [node, seen] of this.#seen)
-      if (workflowId === `replica/${node.name}`) seen.lostMs = seen.handedMs = this.#world.nowMs;
+    const { nowMs } = this.#world;
+    for (const [node, seen] of this.#seen) {
+      if (workflowId !== `replica/${node.name}`) continue;
+      seen.lostMs = seen.handedMs = nowMs;
+      if (nowMs < (seen.failedMs ?? 0) + nextAttemptMs) seen.failedMs = null;
+    }
   }
 
   /** The next run of a rollout knows only what the store has. */

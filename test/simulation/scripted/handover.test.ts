@@ -66,6 +66,25 @@ describe.each([
     expect([fleet.status(run)?.waiting?.kind, fleet.steps]).toEqual(['stopped', steps]);
   });
 
+  test.for([
+    ['resume', {}, 'finalized'],
+    ['rollback', {}, 'rolled-back'],
+    ['skip', { member: 'n2' }, 'partly'],
+  ] as const)('takes a %s after a failure that has left no record', async ([name, more, end]) => {
+    const fleet = await openFleet({ finalize: 'per-cluster' });
+    fleet.server.onStart = ({ workflowId }) => {
+      if (workflowId === 'replica/c1/n2') fleet.break('disk c1/n2');
+    };
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'stopped');
+    fleet.server.onStart = () => {};
+    fleet.repair();
+    await upgrade(fleet);
+    expect([fleet.status(run)?.waiting?.kind, fleet.did('stop')]).toEqual(['stopped', ['c1/n1']]);
+    await fleet.request(run, name, more);
+    expect(await fleet.ends(run)).toBe(end);
+  });
+
   test('keeps a fleet’s emergency stop, and continues after its resume', async () => {
     const fleet = await openFleet({ clusters: 2 });
     const run = fleet.rollOut('fleet');
@@ -76,6 +95,8 @@ describe.each([
     const steps = [...fleet.steps];
     await upgrade(fleet);
     expect([fleet.status(run)?.accounts?.[0]?.holds, fleet.steps]).toEqual([holds, steps]);
+    const advice = fleet.control.notifications.map(({ text }) => /--lift \w+/.exec(text)?.[0]);
+    expect(new Set(advice)).toEqual(new Set([`--lift ${holds?.[0]?.id}`]));
     await fleet.lift(run);
     await fleet.waits(run, 'finalize');
     expect(fleet.did('swap')).toHaveLength(6);
