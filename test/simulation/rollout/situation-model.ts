@@ -104,8 +104,12 @@ export class SituationModel {
         wrong('a status hides that a node is down', name);
     }
     const shown = holds.flatMap(({ kind, subject }) => (kind === 'abandoned' ? [] : subject));
-    for (const subject of shown.filter((one) => !this.#requested.has(one)))
-      wrong('a status shows a hold that does not stand', subject);
+    // A part that its rollout no longer steers shows that rollout's hold as its own too.
+    const stands = (id: string): boolean =>
+      holds.some((one) => one.id === id && this.#requested.has(one.subject));
+    for (const { id, kind, subject } of holds)
+      if (kind !== 'abandoned' && !stands(id))
+        wrong('a status shows a hold that does not stand', subject);
     for (const subject of isWhole ? this.#standing : []) {
       const hasEnded = [...this.#control.auditLog.values()].some(
         (line) => line.subject === subject && line.action === 'end',
