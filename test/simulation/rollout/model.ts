@@ -214,6 +214,7 @@ export class Model {
     // It takes a member that goes back at the end of a window for one that has failed.
     this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
+    this.holds.terminated(workflowId);
     const isKept = this.holds.isStored(workflowId) && this.#stop?.arrivedMs !== Infinity;
     if (workflowId.startsWith('fleet/') && !isKept) this.#stop = null;
     for (const [node, seen] of this.#seen) {

@@ -49,6 +49,7 @@ export class Operator {
   /** Any of these people makes the next request. */
   people: readonly string[] = ['operator'];
   onRequest: (workflowId: string, action: string) => void = () => {};
+  onUnstoredHold: (workflowId: string) => void = () => {};
   readonly answers: AnsweredRequests;
   readonly #server: Server;
   readonly #world: World;
@@ -106,6 +107,7 @@ export class Operator {
       if (action === 'skip' && 'waves' in status) this.#model.leftOut(subject.cluster ?? '');
       if (answer.isDurable !== false)
         this.answers.answered(workflowId, { action, number, member: subject.member }, status);
+      else if (action === 'pause' || action === 'stop') this.onUnstoredHold(workflowId);
       return true;
     } catch (error) {
       // The status offers these if they are possible for some member or cluster.

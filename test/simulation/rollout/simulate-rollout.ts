@@ -63,6 +63,7 @@ class RolloutSimulation implements AgentObserver {
     this.#plan = plan;
     this.#control = control;
     model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
+    operator.onUnstoredHold = (workflowId) => model.holds.notDurable(workflowId);
     operator.answers.isStoreUp = model.isStoreUp;
     const lost = new Map<RaftNode, number>();
     agents.losesKeepAlive = (node) => {

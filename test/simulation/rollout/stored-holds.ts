@@ -11,6 +11,7 @@ const arrivalMs = 90_000;
 
 interface Hold {
   isStored: boolean;
+  mayBeLost?: true;
   /** From when no step may stop a node. */
   sinceMs: number;
 }
@@ -42,6 +43,16 @@ export class StoredHolds {
     if (action !== 'pause' && action !== 'stop') return;
     hold.isStored = true;
     void this.#arrive(subject, hold);
+  }
+
+  /** The answer has said that the store may lack the hold, although it may have its audit line. */
+  notDurable(workflowId: string): void {
+    const hold = this.#holds.get(workflowId);
+    if (hold !== undefined) hold.mayBeLost = true;
+  }
+
+  terminated(workflowId: string): void {
+    if (this.#holds.get(workflowId)?.mayBeLost) this.#holds.delete(workflowId);
   }
 
   isStored(workflowId: string): boolean {
