@@ -8,7 +8,7 @@ import { departureAdvice, isGroupDeleted } from '../../workflows/cluster/departu
 import { becomeUnneeded } from '../../workflows/cluster/member/progress.ts';
 import { becomeRecording } from '../../workflows/cluster/parts/stages.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
-import { ClusterState, movedCount } from '../../workflows/cluster/state.ts';
+import { ClusterState, movedCount, stageOf } from '../../workflows/cluster/state.ts';
 import { clusterStanding, clusterStatus, waitingOf } from '../../workflows/cluster/status.ts';
 import { asked, reports, soaks, waiting } from './cluster-rows.ts';
 import {
@@ -25,6 +25,13 @@ import { cluster, edit, names, nowMs } from './situations.ts';
 function found(state: ClusterState, members: readonly string[], more: object = {}): void {
   edit(state.departed).search = { sinceMs: nowMs, members, ...more };
 }
+
+test('a rollout keeps its slot if its last member soaks after an order to begin again', () => {
+  const state = cluster({}, allSoak);
+  expect(stageOf(state, nowMs)).toBe('soaking');
+  edit(memberOf(state, 'n3')).back = { ...asked, next: 'again', sentMs: nowMs };
+  expect(stageOf(state, nowMs)).toBe('moving');
+});
 
 describe('the standing', () => {
   const usual = { isRollingBack: false, mayFinalize: false, undecided: [], retried: [] };

@@ -282,7 +282,9 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   const isFinding = !areFound(state);
   const goesOn = isFinding || undecided.every(isRetrying);
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
-  if (isMoving || membersAt(state, 'pending').length > 0) return 'moving';
+  // A member's report of its soak may cross the order to roll back and begin again.
+  const beginsAgain = membersAt(state, 'soaking').some(({ back }) => back?.next === 'again');
+  if (isMoving || beginsAgain || membersAt(state, 'pending').length > 0) return 'moving';
   return haveAllEnded(state) ? 'finalizing' : 'soaking';
 }
 
