@@ -66,8 +66,7 @@ export function needBehindWait(state: ClusterState): Need | null {
   }
   const pause = waitOf({ waiting, paused: hasPause(state) });
   if (pause?.kind === 'paused') {
-    const [own, ...parts] = clusterAccounts(state);
-    const { reason, next } = pauseAdvice([{ ...own, holds: runHolds(state) }, ...parts]);
+    const { reason, next } = pauseAdvice(runHolds(state), clusterAccounts(state));
     const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }

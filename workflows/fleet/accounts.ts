@@ -85,7 +85,6 @@ export function holdAdvice(
   state: FleetState,
   clusters: readonly FleetCluster[] = [],
 ): { reason: string; next: string } {
-  // The account omits the holds until the store has answered, but those of a checkpoint are known.
-  const own = { ...ownAccount(state), holds: runHolds(state) };
-  return pauseAdvice([own, ...clusters.flatMap((one) => clusterAccounts(one))]);
+  const parts = clusters.flatMap((one) => clusterAccounts(one));
+  return pauseAdvice(runHolds(state), [ownAccount(state), ...parts]);
 }

@@ -110,7 +110,10 @@ function problemOf(state: ReplicaState): RunProblem | null {
     const subject = replicaWorkflowId(input.replica);
     const account = replicaAccount(state);
     const isLocal = state.waiting?.code === pausedLocally;
-    const pause = waiting.kind === 'paused' && !isLocal ? pauseAdvice([account]) : undefined;
+    const pause =
+      waiting.kind === 'paused' && !isLocal
+        ? pauseAdvice(account.holds ?? [], [account])
+        : undefined;
     return {
       account,
       kind: event.kind,

@@ -145,8 +145,15 @@ export function isEventful({ holds, abandon, isDown, hasFailed }: Account): bool
   return holds?.length !== 0 || Boolean(abandon) || isDown === true || hasFailed === true;
 }
 
-/** Who holds the run or its parts, and the command that lifts it, in the words of the status. */
-export function pauseAdvice(accounts: readonly Account[]): { reason: string; next: string } {
+/**
+ * Who holds the run or its parts, and the command that lifts it, in the words of the status.
+ * @param known the run's holds, which its own account omits until the store has answered
+ */
+export function pauseAdvice(
+  known: readonly Hold[],
+  [own, ...parts]: readonly [Account, ...Account[]],
+): { reason: string; next: string } {
+  const accounts = [{ ...own, holds: known }, ...parts];
   const { subject, holds, next } = ownSituation(
     accounts.map(({ hasFailed: _hasFailed, abandon: _abandon, ...one }) => one),
   );

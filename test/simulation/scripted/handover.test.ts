@@ -16,13 +16,13 @@ describe.each([
   ['after a continue-as-new', true],
 ])('a run that is handed over %s [OPS-24]', (_when, isContinued) => {
   /** The store is down meanwhile, so only the histories have the runs. */
-  async function upgrade(fleet: ScriptedFleet): Promise<void> {
+  async function upgrade(fleet: ScriptedFleet, downMs = minuteMs): Promise<void> {
     const { server, control } = fleet;
     for (const id of isContinued ? server.runningIds() : []) server.suggestContinueAsNew(id);
     await fleet.pass(10_000);
-    control.storeDownUntilMs = fleet.world.nowMs + minuteMs;
+    control.storeDownUntilMs = fleet.world.nowMs + downMs;
     await fleet.during(handOver(server, () => {}));
-    await fleet.pass(5 * minuteMs);
+    await fleet.pass(downMs + 4 * minuteMs);
   }
 
   test('keeps a migration’s pause, throttle and finalize, which its machine lacks', async () => {
@@ -100,6 +100,18 @@ describe.each([
     await fleet.lift(run);
     await fleet.waits(run, 'finalize');
     expect(fleet.did('swap')).toHaveLength(6);
+  });
+
+  test('names a cluster’s pause in each notification, also before the store answers', async () => {
+    const fleet = await openFleet();
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 fence');
+    await fleet.request(run, 'pause', { by: 'ann' });
+    await fleet.pass(10 * minuteMs);
+    const [hold] = fleet.status(run)?.accounts?.[0]?.holds ?? [];
+    await upgrade(fleet, 20 * minuteMs);
+    const advice = fleet.control.notifications.map(({ text }) => /--lift \w+/.exec(text)?.[0]);
+    expect(new Set(advice)).toEqual(new Set([`--lift ${hold?.id}`]));
   });
 
   test('carries out a cluster’s rollback to its end', async () => {
