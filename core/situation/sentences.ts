@@ -18,7 +18,7 @@ function causeText({ cause, termination }: Situation['runs'][number], name: stri
 const storeTexts = {
   silent: 'the control store does not answer, so a pause or a stop may be missing here',
   restored:
-    'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
+    'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, a rollback, a skip, an abandon, an approval, a finalize or the time of a soak',
 } as const;
 
 export const notDurableText =

@@ -142,7 +142,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     [
       'cluster kv could not be checked',
       'its workflow was terminated',
-      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
+      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, a rollback, a skip, an abandon, an approval, a finalize or the time of a soak',
       `${needs} the control store does not show that nobody abandoned it`,
     ],
     'cluster resume kv --if-interrupted',

@@ -172,7 +172,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     [
       'kv/n2 could not be checked',
       'Temporal no longer has the workflow of cluster kv',
-      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
+      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, a rollback, a skip, an abandon, an approval, a finalize or the time of a soak',
       unknown,
     ],
     'cluster resume kv --if-interrupted',
