@@ -31,12 +31,12 @@ export interface AgentContext {
   readonly now: () => Date;
   /** Queries members: the configured adapters, or those of a simulation. */
   readonly memberAdapter: MemberAdapters;
-  /** Without it, no unit or configuration of a node is examined. */
+  /** If absent, the agent examines no unit or configuration of a node. */
   readonly sites?: Sites;
   readonly log: Log;
 }
 
-/** For a process that only looks at the machine, and so needs no identity. */
+/** The context of a process that only reads the machine's state, and so needs no identity. */
 export type ReadingContext = Omit<AgentContext, 'agentId' | 'runsOn' | 'sites'>;
 
 /** One attempt of an activity: its number, counted from 1, and how it reports progress. */
@@ -61,7 +61,7 @@ export function recordStore(
  * @throws `agent.wrong-machine`, `agent.other-computer`, `agent.contract-version`
  */
 export function checkAddressee(context: AgentContext, request: Addressee): void {
-  // The names become part of a path.
+  // Validate the names, because they become part of a path.
   parseReplica(replicaText(request.replica));
   if (request.agentId !== context.agentId) {
     throw fail('agent.wrong-machine', { wanted: request.agentId, actual: context.agentId });
@@ -79,7 +79,8 @@ export function checkAddressee(context: AgentContext, request: Addressee): void 
 }
 
 /**
- * The view of the migration that the record names: the one that owns it, or the last that ended.
+ * The view of the migration that the record names: the migration that owns the replica, or else the
+ * last that ended.
  */
 export function presentView(record: BindingRecord): BindingView {
   return viewOf(record, record.migration?.id ?? record.lastEnded?.id ?? '');
@@ -112,7 +113,10 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
   };
 }
 
-/** In place, the directory that is fenced may enclose those of one side (CUT-15). */
+/**
+ * Adapts the agent's families to a migration in place, whose fenced directory may enclose the
+ * directories of one side (CUT-15).
+ */
 export function contextOf(agent: AgentContext, migration: Migration | null): AgentContext {
   if (migration === null || !isInPlace(migration)) return agent;
   const { from, to } = copiesOf(migration);

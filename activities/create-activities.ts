@@ -49,7 +49,7 @@ export function stepActivity(
   );
 }
 
-/** Takes a replica, and logs it. */
+/** Builds the activity that takes a replica and logs the result. */
 function ownActivity(context: AgentContext): HostActivities['own'] {
   return asActivity(
     marking(context, (request, attempt) =>
@@ -114,7 +114,7 @@ export function createHostActivities(context: AgentContext): HostActivities {
         },
       ),
     ),
-    // It runs every few seconds, so only its findings are logged.
+    // The soak check runs every few seconds, so only its findings are logged.
     checkSoak: asActivity(
       marking(context, (request, attempt) =>
         logged(

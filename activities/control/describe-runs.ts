@@ -1,4 +1,6 @@
-/** Tells a fleet which rollouts its clusters have, by Temporal and by the control store. */
+/**
+ * Reports to a fleet which rollouts its clusters have, according to Temporal and the control store.
+ */
 import type { Client } from '@temporalio/client';
 
 import { recallRun } from '../../control/runs/recall-run.ts';
@@ -11,7 +13,7 @@ import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { DescribeRunsRequest, RunAnswer } from '../contract.ts';
 import { describeWorkflow } from './describe-workflow.ts';
 
-/** Each is a call to the server, where additional concurrent calls would only queue. */
+/** How many runs are described at once. More concurrent calls would only queue at the server. */
 const describedAtOnce = 8;
 
 /** If the server does not respond within this time, the next attempt repeats the call. */
@@ -52,7 +54,7 @@ async function describeRun(
   const { snapshot, rolloutId } = of;
   const stored = (await store.runs.get({ subject: workflowId, id: rolloutId }))?.run;
   const kept = stored?.kind === 'cluster' ? stored : null;
-  // Only a direct start has this digest in its memo.
+  // Only a rollout that was started directly has the input's digest in its memo.
   if (named === rolloutId && inputDigest !== undefined) {
     const cluster = workflowId.slice('cluster/'.length);
     const pinned = { ...(await store.snapshots.cluster({ snapshot, cluster })), rolloutId };
@@ -76,7 +78,10 @@ async function describeRun(
   };
 }
 
-/** A rollout with other members ignores its fleet's approvals only if it knows that they differ. */
+/**
+ * Whether the stored rollout differs from the pinned input at most in its members. If the members
+ * differ, the rollout must know that, because only then does it ignore its fleet's approvals.
+ */
 function isAmendment(kept: KeptCluster | null, pinned: ClusterRollout): boolean {
   if (kept === null || rolloutDifference(pinned, kept.input) !== null) return false;
   return kept.isAmended || haveSameMembers(pinned, kept.input);

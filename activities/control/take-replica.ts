@@ -117,7 +117,10 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
   };
 }
 
-/** Replaces what an earlier workflow has said about a rescue, even if this one never calls. */
+/**
+ * Replaces the rescue settings that an earlier workflow left on the machine, even if the new
+ * workflow never contacts the agent again.
+ */
 async function followOwner(
   store: RecordStore,
   { phase, lease, step }: BindingView,
@@ -134,7 +137,10 @@ async function followOwner(
   );
 }
 
-/** `migrate` rescues and retries by itself, and without a hook only a person starts the node. */
+/**
+ * Whether the default rescue applies. It does not under `migrate`, which rescues and retries by
+ * itself, or without a start hook, when only a person starts the node.
+ */
 function hasDefaultRescue(context: AgentContext, { replica }: MigrationInput): boolean {
   return process.env[launcherVariable] === undefined && hooksOf(context, replica).start !== 'none';
 }

@@ -33,7 +33,10 @@ export interface HookRun {
   readonly replica: string;
   readonly command: string;
   readonly args: readonly string[];
-  /** Added to the few variables that every command gets. The agent's others may hold secrets. */
+  /**
+   * Variables that are added to the few that every command gets. The agent's other variables may
+   * hold secrets.
+   */
   readonly env: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly ledgerPath: string;
@@ -46,7 +49,7 @@ export interface HookRun {
    * attempt launches nothing and two attempts do not launch at once (OPS-5).
    */
   readonly guard?: <T>(launch: () => Promise<T>) => Promise<T>;
-  /** From SIGTERM to SIGKILL. */
+  /** The time between SIGTERM and SIGKILL. */
   readonly graceMs?: number;
 }
 
@@ -62,8 +65,9 @@ export interface PreviousHook {
 const gateScript = 'read go && exec "$@"';
 
 /**
- * Runs the command to completion. A process that it leaves behind in its session is left alone. It
- * prevents the next hook from starting, unless the command is the start hook.
+ * Runs the command to completion. A process that the command leaves behind in its session is not
+ * killed. Such a process prevents the next hook from starting, unless the command is the start
+ * hook.
  * @throws `hook.still-running`, `hook.failed` (exit code, signal or time-out); the signal's reason
  */
 export async function runHook(run: HookRun): Promise<HookResult> {
@@ -126,7 +130,7 @@ async function launchHook(run: HookRun, output: HookOutput): Promise<Launched> {
   const { hook, replica, files, ledgerPath } = run;
   const previous = await readLedger(files, ledgerPath);
   if (previous !== null) await requireGone(run, previous);
-  // Not earlier, because until now the files belonged to the hook that was still running.
+  // Truncate only now, because until now the files belonged to the hook that was still running.
   for (const file of [output.stdout, output.stderr]) await file.truncate(0);
   const child = spawnGate(run, output);
   await started(run, child);

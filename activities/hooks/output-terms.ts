@@ -6,12 +6,12 @@ import { outputFile } from '../../core/text/output-file.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import type { OutputTerms } from '../../storage/os/private-output.ts';
 
-/** How the scripts of install/hook-script.ts begin, in every release. */
+/** The first lines of every script that install/hook-script.ts generates, in every release. */
 export const generatedHeader = "#!/bin/sh\n# Quorumshift's hooks for the server ";
 
 interface NamedCommand {
   readonly replica: ReplicaName;
-  /** Names its file. */
+  /** The name of the command's output file. */
   readonly name: string;
   readonly exec: readonly string[];
   readonly showOutput?: boolean;
@@ -29,7 +29,10 @@ export function outputTerms(
   };
 }
 
-/** Such a script has no secret. Its header tells, because earlier agents would refuse a setting. */
+/**
+ * Whether the program is a generated hook script, which contains no secret. The script's header is
+ * checked, because earlier agents would refuse a setting for this.
+ */
 async function isGenerated(program: string): Promise<boolean> {
   const { length } = generatedHeader;
   const file = await open(program).catch(() => null);

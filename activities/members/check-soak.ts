@@ -42,7 +42,7 @@ export async function checkSoak(
   const record = await store.read();
   const migration = soaking(record, request);
   if (record !== null) await requireUnpaused(store, record);
-  // Not a failed probe, which would lead to a rollback.
+  // A deleted replica throws. Reporting it as a failed probe would lead to a rollback.
   await requireWanted(store);
   const found = await signOfRepair(inspectionOf(contextOf(context, migration), migration));
   if (found !== null) {
@@ -58,7 +58,10 @@ export async function checkSoak(
   return { failure, ...(setting && { setting }), ...seen, ...disk, ...alarms };
 }
 
-/** A node that the probe after its start did not see may have been started since (SITE-18). */
+/**
+ * Examines the node again if the probe after its start did not see everything, because the node may
+ * have been started since (SITE-18).
+ */
 async function lookAgain(
   context: AgentContext,
   migration: Migration,
@@ -76,7 +79,10 @@ async function lookAgain(
     : verdict;
 }
 
-/** Describes appends that exceed their latency limit; null if they do not, or there is none. */
+/**
+ * Describes appends that exceed their latency limit; null if the appends are fast enough, or there
+ * is no limit.
+ */
 async function slowness(
   { mode, input }: MigrationState,
   status: StatusSource,

@@ -56,19 +56,19 @@ export interface Finding extends CheckCodes {
   readonly remedy: string;
   /** The error code, if the check failed with one. Absent in older histories. */
   readonly code?: string;
-  /** The override that turns, or has turned, its refusal into a warning (SITE-1). */
+  /** The override that turns, or has turned, the check's refusal into a warning (SITE-1). */
   readonly override?: string;
-  /** When the token or certificate that it is about expires. */
+  /** The expiry time of the token or certificate that the check is about. */
   readonly expiresMs?: number;
 }
 
-/** What else a preflight checks. */
+/** The options that determine what else a preflight checks. */
 export interface PreflightScope extends Signed, WithSiteTerms {
   /** The member is part of a rollout, which transfers the leadership. */
   readonly rollout?: { readonly stopLeader: boolean };
-  /** Nothing has begun, and no rollout checks the group. */
+  /** The preflight is for a single migration that has not begun, so no rollout checks the group. */
   readonly isSingleStart?: true;
-  /** It starts nothing, so it may estimate sizes. */
+  /** The preflight is for a plan, which starts nothing and may therefore estimate sizes. */
   readonly isPlan?: true;
   /** For a plan: the public key with which its client would sign the start; null without one. */
   readonly orderKey?: string | null;
@@ -85,7 +85,7 @@ export interface Usage {
 }
 
 export interface PreflightAnswer {
-  /** Set if the agent has made the survey that it was asked for. */
+  /** Set if the agent has made the requested survey. */
   readonly isSurveyed?: true;
   readonly usage?: Usage;
   readonly findings: readonly Finding[];
@@ -107,7 +107,7 @@ export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
   readonly inputDigest: string;
   readonly claim: string;
   readonly expectedLease: number;
-  /** Its rollout is approved, so an approval that is not valid is refused before the stop. */
+  /** The migration's rollout is approved, so an invalid approval is refused before the stop. */
   readonly isApproved?: true;
   /** Arms the default rescue before any step stops the node (AVAIL-6). */
   readonly rescues?: true;
@@ -136,9 +136,9 @@ export interface BindingView {
   /** Log URI of the primary, and the tag that it is parked under. */
   readonly primary: { readonly log: string; readonly parkedTag: string | null };
   readonly rollingBack: boolean;
-  /** Why it is rolling back, according to the record. Absent from earlier releases. */
+  /** Why the migration is rolling back, according to the record. Absent from earlier releases. */
   readonly rollbackReason?: string;
-  /** What the probe after the node's last start has seen, for a workflow that was not there. */
+  /** What the probe after the node's last start has seen, for a workflow that started later. */
   readonly seen?: Sighting;
   /**
    * Says which side the replica is on during a migration in place, whose URIs may not tell the
@@ -149,7 +149,8 @@ export interface BindingView {
   readonly lastEnded?: string | null;
   /**
    * Set if an operator has taken over the replica on its machine (`quorumshift recover`) and no
-   * workflow has since. Only `readBinding` returns it, and not in earlier releases.
+   * workflow has taken it back since. Only `readBinding` returns this field, and not in earlier
+   * releases.
    */
   readonly recovery?: OperatorRecovery;
 }
@@ -171,28 +172,31 @@ export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswe
   readonly startedMs?: number;
   /** The agent starts the node if its workflow stays silent (AVAIL-6). */
   readonly awaitsRescue?: boolean;
-  /** Its `stop` step has not succeeded, so the node may serve in any phase of a rollback. */
+  /**
+   * The migration's `stop` step has not succeeded, so the node may serve in any phase of a
+   * rollback.
+   */
   readonly isUnstopped?: boolean;
-  /** Its rollback begins with a stop, but was decided while the node was down. */
+  /** The migration's rollback begins with a stop, but was decided while the node was down. */
   readonly isUnstarted?: boolean;
 }
 
 /** The last pause or throttle that was requested for a migration, by any workflow. */
 export interface RequestedControl {
-  /** Who has paused it; absent if the machine was not sent that. */
+  /** Who has paused the migration. Absent if the machine was not sent the authors. */
   readonly holds?: readonly PlainHold[];
   readonly paused: boolean;
   readonly bytesPerSecond: number | null;
 }
 
-/** What the journal has of a migration that is taken over. */
+/** The start time and downtime that the journal records for a migration that is taken over. */
 export interface Journaled extends Downtime {
   readonly startedMs: number;
 }
 
 /** A rescue that a workflow finds when it takes the replica back. Absent before 0.14.0. */
 export interface FoundRescue extends PastRescue {
-  /** Why it has failed, if that is known. */
+  /** Why the rescue has failed, if that is known. */
   readonly reason?: string;
 }
 
@@ -215,7 +219,7 @@ type Ownership =
   | {
       readonly kind: 'ended';
       readonly result: 'finalized' | 'rolled-back' | 'abandoned';
-      /** Its rollback was a rescue (AVAIL-6). */
+      /** The migration's rollback was a rescue (AVAIL-6). */
       readonly isRescued?: true;
     };
 
@@ -231,7 +235,10 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly notAfterMs?: number;
   /** Who approved the cutover, or ended the soak. If absent, the policy did. */
   readonly decidedBy?: string;
-  /** For a stop that the group was not checked for: it is refused if the node votes (AVAIL-2). */
+  /**
+   * Set if the group was not checked for this stop. The stop is then refused if the node votes
+   * (AVAIL-2).
+   */
   readonly onlyIfAbsent?: true;
   /** The workflow has waited for nothing since `validate` answered (CUT-7). */
   readonly followsValidation?: true;
@@ -240,8 +247,9 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   /** An operator has resumed a failed probe, so a node that has died is started again. */
   readonly startsAgain?: true;
   /**
-   * Nobody has requested this start, so it is refused unless the node has no process, and its files
-   * have this fingerprint. Only an agent that checks it reports one with a failure (AVAIL-3).
+   * Set for a start that nobody has requested. The start is refused unless the node has no process,
+   * and its files have this fingerprint. Only an agent that checks the fingerprint reports one with
+   * a failure (AVAIL-3).
    */
   readonly onlyIfFiles?: string;
 }
@@ -253,7 +261,7 @@ export interface SoakRequest extends Addressee, WithSiteTerms {
 }
 
 export interface FinalizeCheckRequest extends Omit<Addressee, 'agentId'>, WithSiteTerms {
-  /** Null unless the inventory pins it. */
+  /** Null unless the inventory pins the agent's id. */
   readonly agentId: string | null;
   readonly migrationId: string;
 }
@@ -276,11 +284,13 @@ export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marke
   readonly failure: string | null;
   /** The failure is that somebody has changed the storage by hand (AVAIL-4). */
   readonly isRepair?: true;
-  /** The setting of the store was reverted. Unless it is `ok`, that blocks finalize (SITE-7). */
+  /**
+   * A finding that the store's setting was reverted. It blocks finalize unless it is `ok` (SITE-7).
+   */
   readonly setting?: Finding;
   /** Absent if the probe after the start has seen everything, and before 0.17.0 (SITE-18). */
   readonly seen?: Sighting;
-  /** The storage host's alarms. Absent if there is none to answer, and before 0.10.0. */
+  /** The storage host's alarms. Absent if no storage host answers, and before 0.10.0. */
   readonly alarms?: readonly string[];
 }
 
@@ -288,7 +298,9 @@ export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marke
 export interface StepAnswer extends Marked {
   readonly result: StepResult;
   readonly view: BindingView;
-  /** The next step, if it has run too (`mayContinue`). The view is then from after it. */
+  /**
+   * The next step, if it has run too (`mayContinue`). `view` then shows the record after that step.
+   */
   readonly follower?: { readonly result: StepResult; readonly tookMs: number };
 }
 

@@ -27,12 +27,14 @@ export interface AuditEntry {
   readonly subject: string;
   readonly reason: string;
   readonly digests: readonly string[];
-  /** Only a run's last line has it. The store makes the run's report from it (OPS-27). */
+  /** Set only on a run's last line. The store builds the run's report from the ending (OPS-27). */
   readonly ending?: RunEnding;
 }
 
 export interface Notice {
-  /** The store keeps one notification for each id. By default it is that of the activity. */
+  /**
+   * The store keeps one notification for each id. The default is derived from the activity's id.
+   */
   readonly id?: string;
   readonly kind: 'waiting' | 'failed' | 'overdue' | 'ended';
   readonly subject: string;
@@ -51,7 +53,7 @@ export interface RunAnswer {
   readonly rolloutId: string | null;
   /** The workflow is gone, and had a slot in its fleet. */
   readonly wasMoving?: boolean;
-  /** It has ended after this rollback, which its fleet had not ordered. */
+  /** The rollout has ended after this rollback, which its fleet had not ordered. */
   readonly rollback?: { readonly by: string; readonly reason: string };
 }
 
@@ -72,13 +74,15 @@ export interface ScheduleAnswer {
   readonly nextAtMs: number | null;
   /** The workflow ids of the recent runs that an operator has triggered. */
   readonly triggered?: readonly string[];
-  /** When each of those was triggered. */
+  /** When each run in `triggered` was triggered. */
   readonly triggeredAtMs?: Readonly<Record<string, number>>;
   readonly paused?: boolean;
   readonly createdMs?: number;
-  /** For a `run`: its id or, if its fleet has used that, the id of the next free second. */
+  /**
+   * For a `run`: its rollout id or, if its fleet has used that id, the id of the next free second.
+   */
   readonly freeRolloutId?: string;
-  /** For a `run` with its `snapshot`: why it must not begin. */
+  /** For a `run` with its `snapshot`: why the run must not begin. */
   readonly obstacle?: ScheduleObstacle;
 }
 
@@ -88,7 +92,10 @@ export interface GateCheck {
   readonly subject: Omit<GateSubject, 'moment'> | null;
 }
 
-/** They run beside the store's activities, where the control plane's configuration is known. */
+/**
+ * The activities that ask gates. They run beside the store's activities, where the control plane's
+ * configuration is known.
+ */
 export interface GateActivities {
   askGate(request: GateRequest): Promise<GateAnswer>;
   checkGates(request: GateCheck): Promise<Finding[]>;
@@ -131,7 +138,7 @@ export interface StoreActivities {
     readonly fleet: string;
     readonly rolloutId: string;
     readonly snapshot: string;
-    /** Recorded as its start, instead of the present time. */
+    /** Recorded as the rollout's start time, instead of the present time. */
     readonly dueMs?: number | undefined;
   }): Promise<{ readonly fresh: boolean; readonly startedMs: number }>;
   /**

@@ -56,13 +56,16 @@ export async function checkHooks(
   }));
 }
 
-/** A replica's own hooks replace the agent's as a whole. */
+/**
+ * Whether the replica has a stop hook but no start hook. A replica's own hooks replace the agent's
+ * as a whole.
+ */
 function lacksStart({ config }: AgentContext, replica: ReplicaName): boolean {
   const { stop, start } = config.replicas[replicaText(replica)]?.hooks ?? config.hooks;
   return stop !== 'none' && start === undefined;
 }
 
-/** The exit code of a check that cannot tell, as of a skipped test in Automake. */
+/** The exit code of a check that cannot decide. Automake uses the same code for a skipped test. */
 const cannotTell = 77;
 const longestCheckSeconds = 60;
 
@@ -109,7 +112,10 @@ export async function runHookChecks(
   }
 }
 
-/** A stopped replica's process opens the target itself. Only the configuration tells if it can. */
+/**
+ * Checks the target's URI schemes. A stopped replica's process opens the target itself, and only
+ * the configuration says whether the process can.
+ */
 export async function checkSchemes(
   { config, families }: AgentContext,
   { replica, target }: Pick<MigrationInput, 'replica' | 'target'>,

@@ -22,7 +22,8 @@ import { judge } from './site-checks.ts';
 import { fileBytes } from './state-size.ts';
 
 /**
- * Lost disks and replaced storage are left to the steps, which offer choices.
+ * Checks that a rollback can finish. Lost disks and replaced storage are left to the steps, which
+ * offer choices.
  * @throws `rollback.refused`
  */
 export async function requireWayBack(inspection: Inspection): Promise<void> {
@@ -76,7 +77,8 @@ async function checkStrayFiles(
         .familyOf(uris)
         .peek?.(uris, { files })
         .catch((error: unknown) => {
-          // A rollback is the way out of any other damage.
+          // Only a stray file refuses the rollback, because a rollback is the remedy for any other
+          // damage.
           if (hasCode(error, 'instance.stray-file')) throw error;
         });
       return 'none';
@@ -84,7 +86,10 @@ async function checkStrayFiles(
   }
 }
 
-/** The target is copied back if the node has written to it, which a node that has soaked has. */
+/**
+ * Checks that there is room to copy the target back. That copy is needed if the node has written to
+ * the target, as every node that has soaked has.
+ */
 async function checkRoom({ files, families, migration }: Inspection, check: Check): Promise<void> {
   if (resultsOf(migration, 'probe').length === 0) return;
   const {
@@ -102,7 +107,8 @@ async function checkRoom({ files, families, migration }: Inspection, check: Chec
   await check('room to copy back', bytesText(bytes), async () => {
     const parents = await Promise.all(paths.map((path) => existingParent(files, path)));
     return requireFreeBytes(parents, bytes).catch((cause: unknown) => {
-      // The rollback may be the way off a failing disk, so only a measurement refuses it.
+      // The rollback may be the way off a failing disk, so an I/O error does not refuse it. Only a
+      // measured lack of space does.
       if (cause instanceof Error && 'errno' in cause) return 'unknown';
       const needs = `the copy back needs ${bytesText(bytes)} in ${parents[0] ?? ''}`;
       throw new Error(`${needs}, which has ${messageOf(cause)}`, { cause });

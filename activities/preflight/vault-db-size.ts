@@ -25,14 +25,17 @@ export interface SizeRequest {
   readonly input: MigrationInput;
   readonly path: string;
   readonly database: ExternalDatabase;
-  /** Nothing relies on its result. */
+  /** Whether the size is for a plan, on whose result nothing relies. */
   readonly isPlan: boolean;
 }
 
-/** Throttled, such reads take three times as long. */
+/** A full read counts as slow above this time. A throttled read takes three times as long. */
 const slowMs = 1000;
 const reusedForMs = 60 * 60_000;
-/** Where a sample suffices, the disk decides the downtime, so a typical figure will do. */
+/**
+ * A typical speed of the processor. An exact figure is not needed, because the disk decides the
+ * downtime wherever a sample suffices.
+ */
 const bytesPerCpuMs = 200_000;
 
 /** The last full read of each file. */

@@ -87,7 +87,10 @@ interface Seen extends Server {
   readonly outputFile: string;
 }
 
-/** The signals that reach a server behind a wrapper; undefined if it has none, or is not found. */
+/**
+ * The signals that reach a server behind a wrapper; undefined if the server has no wrapper, or is
+ * not found.
+ */
 async function wrappedSignals({ unit, program, running }: Server): Promise<number[] | undefined> {
   if (unit === null || running === null || unit.value('MainPID') === String(running.pid))
     return undefined;
@@ -198,7 +201,7 @@ function processChecks(context: AgentContext, node: NodeOnStorage, server: Serve
   if (unit === null || !unit.isActive) return [];
   const read = async (): Promise<UnitContents | null> => {
     const processes = await processesIn(unit);
-    // Only its storage tells an unknown program from the unit's other processes.
+    // Only the open storage distinguishes an unknown program from the unit's other processes.
     const holder = program === null ? await holderOf(context, node, null) : undefined;
     const serverPid = [holder, running?.pid].find((one) =>
       processes.some(({ pid }) => pid === one),

@@ -1,7 +1,7 @@
 /**
  * Looks at the server's process and unit after a hook, whatever the hook has reported (SITE-13,
  * SITE-14). A process that a stop has missed stays in the unit's cgroup, and answers every probe,
- * so only its age tells it from one that the unit has started.
+ * so only its age distinguishes it from a process that the unit has started.
  */
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -33,16 +33,25 @@ import { readUnits, spanMs, stateText, type Unit } from './systemd.ts';
 const pollMs = 100;
 const watchEveryMs = 1_000;
 
-/** A wrapper may exit before the server that it has signaled, which then gets the unit's time. */
+/**
+ * How long to wait for the server's exit. A wrapper may exit before the server that it has
+ * signaled, and the server then gets the unit's timeout.
+ */
 const endingMs = { least: 5_000, withoutUnit: 30_000, most: 90_000 };
 
-/** A start hook may not wait for systemd, and a probe may pass before the server notifies it. */
+/**
+ * How long to wait for a unit to become active. A start hook may not wait for systemd, and a probe
+ * may pass before the server notifies systemd.
+ */
 const activatingMs = 30_000;
 
 /** A server that systemd had to restart must then last this long. */
 const steadyMs = 10_000;
 
-/** One restart may be bad luck, such as a port that was still in use. */
+/**
+ * How many restarts count as a loop. A single restart may have a passing cause, such as a port that
+ * was still in use.
+ */
 const restartsOfLoop = 2;
 
 /** The start of a process and of its unit come from two clocks. */
@@ -126,12 +135,15 @@ async function serverId(context: AgentContext, node: NodeOnStorage): Promise<str
 
 interface Seen {
   readonly unit: Unit | null;
-  /** The same, if it surely runs the server. An operator's hook may stop another unit first. */
+  /**
+   * Equal to `unit` if that unit certainly runs the server. An operator's hook may stop another
+   * unit first.
+   */
   readonly ownUnit: Unit | null;
   readonly processes: readonly {
     readonly pid: number;
     readonly startTicks: string;
-    /** It is the unit's main process, or descends from that. */
+    /** Whether the process is the unit's main process, or descends from it. */
     readonly isOfMain?: boolean;
   }[];
 }
@@ -151,7 +163,10 @@ async function lookAt(context: AgentContext, node: NodeOnStorage): Promise<Seen 
   return { unit, ownUnit: isInside || isDeclared(server) ? unit : null, processes };
 }
 
-/** Those that have the storage open, or else, as an unprivileged agent sees it, the unit's. */
+/**
+ * Returns the server processes that have the storage open. If none is visible, as for an
+ * unprivileged agent, returns the server processes of the unit.
+ */
 async function pidsOf(
   context: AgentContext,
   node: NodeOnStorage,

@@ -21,7 +21,10 @@ export interface Launch {
 }
 
 export interface Chosen {
-  /** As the operator has written it: `data_dir`, `-data-dir` or `VAULT_RAFT_PATH`. */
+  /**
+   * The setting's name as the operator has written it: `data_dir`, `-data-dir` or
+   * `VAULT_RAFT_PATH`.
+   */
   readonly name: string;
   readonly value: string;
   /** A file, "its command line" or "its environment"; null for a default. */
@@ -31,7 +34,7 @@ export interface Chosen {
 export interface MemberSettings {
   /** Null if nothing selects a Raft directory. */
   readonly storage: (Chosen & { readonly raftDir: string; readonly suffix: string }) | null;
-  /** Without `id`, the server takes it from the file `node-id` beside its Raft directory. */
+  /** Without `id`, the server reads its id from the file `node-id` beside its Raft directory. */
   readonly identity: Readonly<Partial<Record<Aspect, Chosen | undefined>>>;
 }
 
@@ -98,7 +101,7 @@ function ofNomad(get: Lookup, { cwd, hostname }: Machine): MemberSettings {
       name: or('name', hostname),
       group: or('region', 'global'),
       isServer: mapped(or('server/enabled', 'false'), asBoolean),
-      // Its Raft address has the host of its gossip address.
+      // Nomad's Raft address has the same host as its gossip address.
       address: mapped(get('advertise/serf', 'addresses/serf', 'bind_addr'), literalHost),
       port: or('ports/rpc', '4647'),
       protocol: get('server/raft_protocol'),
@@ -137,7 +140,7 @@ function ofVault(program: ProgramName, { argv, cwd, variables, files }: Launch):
 
 type Layer = readonly [key: string, chosen: Chosen];
 
-/** A later one replaces an earlier one. */
+/** Lists the settings from files and flags. A later setting replaces an earlier one. */
 function layersOf(program: 'consul' | 'nomad', { argv, files }: Launch): Layer[] {
   const origin = 'its command line';
   const flags = flagsOf(argv);
@@ -150,7 +153,7 @@ function layersOf(program: 'consul' | 'nomad', { argv, files }: Launch): Layer[]
   const inline = flags.flatMap(([name, text]) => (name === '-hcl' ? { path: origin, text } : []));
   const all = [...inFiles(files), ...ofFlags, ...inFiles(inline)];
   if (program === 'consul') return all;
-  // Nomad's merge never takes `enabled` back.
+  // When Nomad merges its configuration, a later layer never turns `enabled` off.
   const isEnabling = ([key, { value }]: Layer): boolean =>
     key === 'server/enabled' && asBoolean(value) === 'true';
   return [...all, ...all.filter(isEnabling)];
@@ -192,7 +195,10 @@ function mapped(
 
 const asBoolean = (value: string): string => String(/^(1|t|true)$/i.test(value));
 
-/** Undefined for a wildcard, a host name or a template, which only the server can resolve. */
+/**
+ * Returns the IP address in a value. Undefined for a wildcard, a host name or a template, which
+ * only the server can resolve.
+ */
 function literalHost(value: string): string | undefined {
   const host = isIP(value) === 0 ? value.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1') : value;
   if (isIP(host) === 0) return undefined;

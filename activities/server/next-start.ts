@@ -12,15 +12,15 @@ import type { Unit } from './systemd.ts';
 import { environmentFiles, passes, unitFiles, unitVariables } from './unit-checks.ts';
 
 export interface NextStart extends Launch {
-  /** Something that it depends on is not what the running server has started with. */
+  /** Whether any input of the next start has changed since the running server started. */
   readonly hasChanged: boolean;
-  /** Why the agent does not know all of it; null if it does. */
+  /** Why the agent cannot determine the whole next start; null if it can. */
   readonly doubt: string | null;
 }
 
 /**
- * Only a unit that runs the program itself shows the next command line. Behind a wrapper or without
- * a unit, the present one is assumed.
+ * Determines a running server's next start. Only a unit that runs the program directly shows the
+ * next command line. Behind a wrapper or without a unit, the present command line is assumed.
  */
 export async function nextStartOf(
   program: ProgramName,
@@ -52,7 +52,10 @@ export async function nextStartOf(
   return { argv, cwd, variables, files: config.files, hasChanged, doubt };
 }
 
-/** The same for a server that may be down. Null unless its unit shows all of it. */
+/**
+ * Determines the next start of a server that may be down. Null unless its unit declares the whole
+ * start.
+ */
 export async function declaredStart(program: ProgramName, unit: Unit): Promise<Launch | null> {
   if (!(await runsDirectly(program, unit))) return null;
   if ((await unreadFiles(environmentFiles(unit))).length > 0) return null;

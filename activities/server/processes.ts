@@ -5,7 +5,7 @@ export function procText(pid: number, name: string): Promise<string> {
   return readFile(`/proc/${pid}/${name}`, 'utf8').catch(() => '');
 }
 
-/** Empty if the agent may not read it. */
+/** Reads a process's environment. Empty if the agent may not read it. */
 export async function environmentOf(pid: number): Promise<Record<string, string>> {
   const texts = (await procText(pid, 'environ')).split('\0').filter((text) => /^.+=/.test(text));
   return Object.fromEntries(texts.map((text) => text.split(/=(.*)/s, 2) as [string, string]));

@@ -37,7 +37,7 @@ export interface RaftDirectories {
 
 interface Difference {
   readonly text: string;
-  /** It holds even if no file has changed. */
+  /** Whether the difference counts even if no file has changed. */
   readonly isCertain?: boolean;
 }
 
@@ -77,7 +77,7 @@ export async function requireSameMember(
 
 /**
  * Compares the next start of a unit with a server that was stopped, and so can no longer be asked.
- * @returns the differences; null if the unit does not show its start
+ * @returns the differences; null if the unit does not declare its whole start
  */
 export async function differencesOfStart(
   { program, unit }: { readonly program: ProgramName; readonly unit: Unit },
@@ -99,8 +99,9 @@ export async function differencesOfStart(
 }
 
 /**
- * The id with which a server of Vault runs, which a standby or a sealed one does not report.
- * Undefined unless it has started with the present settings, or its group confirms the id.
+ * Returns the configured id of a Vault server, because a standby or a sealed server does not report
+ * its id. Undefined unless the server has started with the present settings, or its group confirms
+ * the id.
  */
 export async function configuredId(server: RunningServer): Promise<string | undefined> {
   const next = await nextStartOf(server.access.kind, server);
@@ -113,7 +114,7 @@ export async function configuredId(server: RunningServer): Promise<string | unde
   return typeof reported !== 'string' && reported.id?.includes(id) === true ? id : undefined;
 }
 
-/** @returns the reason if the server does not tell */
+/** @returns the identity that the server reports, or else the reason why it reports none */
 function reportedBy(
   { access }: RunningServer,
   { identity }: MemberSettings,
@@ -122,7 +123,8 @@ function reportedBy(
 }
 
 /**
- * A stop would otherwise be followed by a start that can never open the proven copy.
+ * Checks that a running server uses this storage. A stop would otherwise be followed by a start
+ * that can never open the proven copy.
  * @throws Obstacle if the server answers, although nothing has locked the storage
  */
 export async function requireInUse(
@@ -201,7 +203,7 @@ async function identityDifferences(
 
 const idFileOf = (raftDir: string): string => join(dirname(raftDir), 'node-id');
 
-/** Vault takes the file as it is, with any line feed. */
+/** Reads a node id file. Vault uses the content unchanged, including any line feed. */
 async function readId(program: ProgramName, path: string): Promise<string | undefined> {
   const text = await readFile(path, 'utf8').catch(() => undefined);
   return hasVaultApi(program) ? text : text?.trim().toLowerCase();

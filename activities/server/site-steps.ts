@@ -28,7 +28,7 @@ import type { Site } from './site.ts';
 const stopEvent = 'stop-dependents';
 const startEvent = 'start-dependents';
 
-/** Far below the limits of a record and of a failure. */
+/** The longest text that is shown. It is far below the size limits of a record and of a failure. */
 const shownCharacters = 900;
 
 /**
@@ -88,8 +88,9 @@ function termsAfterStop(migration: Migration, request: WithSiteTerms): SiteTerms
 }
 
 /**
- * Runs the site and group checks, and returns their refusals, even if overridden. It returns none
- * for a node that is down, perhaps after an earlier attempt, because a refusal would leave it down.
+ * Runs the site and group checks, and returns their refusals, even if overridden. Returns no
+ * refusals for a node that is down, perhaps after an earlier attempt, because a refusal would leave
+ * the node down.
  */
 async function objections(
   context: AgentContext,
@@ -161,9 +162,9 @@ export function notingDependents(stop: StepBody): StepBody {
 }
 
 /**
- * Wraps a step so that it then starts the dependent units that stopped with the node. They are
+ * Wraps a step so that it then starts the dependent units that stopped with the node. The units are
  * started with the node, as by `systemctl restart`, and again after its probe, in case they gave up
- * before it served. Only a migration that goes forward waits for them.
+ * before the node served. Only a migration that goes forward waits for them.
  * @throws `site.dependent-down`
  */
 export function thenDependents(hook: 'start' | 'probe', body: StepBody): StepBody {
@@ -213,7 +214,8 @@ async function stoppedUnits({ store, guard }: Step): Promise<string[]> {
 
 /**
  * Wraps a rollback's `repoint` step so that a failed hook is only a warning if the node would start
- * on the source or not at all. A failure leaves the fence, so it counts only if the hook is needed.
+ * on the source or not at all. A failed step leaves the fence in place, so the step fails only if
+ * the hook is needed.
  */
 export function unlessNeedless(repoint: StepBody): StepBody {
   return (step) =>

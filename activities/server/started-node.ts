@@ -1,6 +1,6 @@
 /**
- * Finds out what a started node runs on, and as which member (SITE-18). A node is stopped for the
- * verdict `wrong`, so that needs evidence which no healthy node gives, not even while it starts.
+ * Finds out what a started node runs on, and as which member (SITE-18). The verdict `wrong` stops
+ * the node, so it requires evidence that a healthy node never gives, even while starting.
  */
 import { hasCode } from '../../core/errors.ts';
 import { decisionIn, type Sighting, type StepFacts } from '../../core/migration/step-facts.ts';
@@ -18,7 +18,7 @@ import type { NodeOnStorage } from './site.ts';
 
 export type Verdict = { readonly wrong: string } | { readonly seen: Sighting };
 
-/** What a node was before its stop. */
+/** The facts that were recorded about a node before its stop. */
 export type FormerNode = Pick<
   StepFacts['stop'],
   'raftId' | 'commitIndex' | 'fellSilent' | 'isForeseen'
@@ -30,7 +30,10 @@ interface Report {
   readonly lastIndex?: string;
 }
 
-/** Asks the node who it is. @returns a function to call once it is stopped */
+/**
+ * Asks the node for its identity.
+ * @returns a function to call once the node is stopped
+ */
 export async function beforeStop(
   context: AgentContext,
   node: NodeOnStorage,
@@ -57,7 +60,10 @@ export function formerNode(migration: Migration): FormerNode {
   return hasAccepted ? { ...(former.fellSilent && { fellSilent: true }) } : former;
 }
 
-/** Without its former id, no look can confirm the node's identity. */
+/**
+ * Returns the most that a check can confirm. Without the node's former id, no check can confirm its
+ * identity.
+ */
 export function mostSeen({ raftId }: FormerNode): Sighting {
   return raftId === undefined ? 'copy' : 'member';
 }
@@ -65,7 +71,7 @@ export function mostSeen({ raftId }: FormerNode): Sighting {
 export interface Look {
   readonly node: NodeOnStorage;
   readonly former: FormerNode;
-  /** Its probe hook has passed, so it has finished its start. */
+  /** Whether the node's probe hook has passed, so that the node has finished starting. */
   readonly serves: boolean;
 }
 
@@ -76,7 +82,7 @@ export async function lookAtNode(context: AgentContext, look: Look): Promise<Ver
   if (backend !== null) return { wrong: backend };
   const log = (await isLocked(context, node.uris)) ? null : await supervision?.otherLog(node);
   if (log != null) return { wrong: `its process has opened ${log}` };
-  // Asked first, so that a node which answers has had the time to open its storage.
+  // Ask the node first, so that a node which answers has had time to open its storage.
   const report = former.fellSilent ? await reportOf(context, node) : null;
   const isOpen = await hasOpen(context, node);
   const elsewhere = report === null || isOpen ? null : await otherStorage(context, look, report);
@@ -91,7 +97,10 @@ export async function lookAtNode(context: AgentContext, look: Look): Promise<Ver
   return { seen: serves || report !== null ? 'node' : 'nothing' };
 }
 
-/** Null if it does not answer. A server that is sealed, empty or refuses the token has answered. */
+/**
+ * Returns the node's report, or null if the node does not answer. A server that is sealed, empty or
+ * refuses the token has answered.
+ */
 async function reportOf(context: AgentContext, { replica }: NodeOnStorage): Promise<Report | null> {
   try {
     return (await context.memberAdapter(replica)?.view()) ?? null;
@@ -135,7 +144,7 @@ async function otherStorage(
   // The known programs open their storage before their API. Any other may answer earlier.
   if (!serves && serverAccessOf(context.config, node.replica) === null) return null;
   if (isLocking(context, node.uris)) {
-    // It may have exited or restarted since it answered.
+    // The node may have exited or restarted since it answered.
     const persists =
       (await reportOf(context, node)) !== null && (await hasNoProcess(context, node));
     return persists ? 'it answers, but no process has that copy open' : null;

@@ -24,7 +24,10 @@ const wrongEvent = 'wrong-state';
 /** A lone server elects itself, and so accepts writes, a second after its start at the earliest. */
 const lookEveryMs = 250;
 
-/** A look searches all processes, so it is made less often during a long start. */
+/**
+ * The longest interval between checks. Each check searches all processes, so checks become rarer
+ * during a long start.
+ */
 const rarestLookMs = 2_000;
 
 /** How long the step `start` waits for a server's process to open its storage. */
@@ -84,7 +87,10 @@ export function supervisedStart(hook: 'start' | 'probe', on: CopyName): StepBody
   };
 }
 
-/** Whether the node's last start went wrong in that way, and no step has succeeded since. */
+/**
+ * Whether the node last started on other storage or as another member, and no step has succeeded
+ * since.
+ */
 export async function hasStartedWrong(store: RecordStore, migrationId: string): Promise<boolean> {
   const last = await findLastLine(
     store.files,
@@ -103,7 +109,7 @@ interface Start {
   readonly supervision: Supervision;
 }
 
-/** Cuts a hook short. */
+/** The error that cuts a hook short when the node runs on other storage or as another member. */
 class WrongNode extends Error {
   readonly wrong: string;
 
@@ -114,8 +120,9 @@ class WrongNode extends Error {
 }
 
 /**
- * The configuration may have changed while the node was down. If its directory changes too, a hook
- * may still rewrite that, and a node that is up is judged by what it runs on.
+ * Returns how the node's next start would differ, because the configuration may have changed while
+ * the node was down. Returns nothing if the migration changes the node's directory, which a hook
+ * may still rewrite, or if the node is up, because a running node is judged by what it runs on.
  */
 async function foreseenDifferences(start: Start): Promise<readonly string[]> {
   const { step, node, supervision } = start;
@@ -159,7 +166,10 @@ async function watchedStart(start: Start): Promise<StepEnding> {
   }
 }
 
-/** Null once the node is seen as itself. @throws at the signal */
+/**
+ * Watches for a wrong node. Resolves to null once the node is confirmed.
+ * @throws when the signal aborts
+ */
 async function untilWrong(start: Start, signal: AbortSignal): Promise<WrongNode | null> {
   const most = mostSeen(formerNode(start.step.guard.migration));
   for (let waitedMs = 0; ;) {
@@ -173,7 +183,10 @@ async function untilWrong(start: Start, signal: AbortSignal): Promise<WrongNode 
   }
 }
 
-/** A hook may end before the server has opened anything, and a pause may then delay the probe. */
+/**
+ * Waits until the server has opened its storage. A hook may end before the server has opened
+ * anything, and a pause may then delay the probe.
+ */
 async function untilOpened({ step, node, supervision }: Start, signal: AbortSignal): Promise<void> {
   const endMs = performance.now() + openingMs;
   while (
@@ -184,9 +197,12 @@ async function untilOpened({ step, node, supervision }: Start, signal: AbortSign
     await delay(lookEveryMs / 2, null, { signal });
 }
 
-/** Null if the node is not this migration's to judge. A look that fails has seen nothing. */
+/**
+ * Examines the node. Returns null if this migration must not judge the node. A check that fails
+ * counts as having seen nothing.
+ */
 async function look({ step, node }: Start, serves: boolean): Promise<Verdict | null> {
-  // A storage host keeps the files of this node, and admits it to no others.
+  // A storage host keeps this node's files, and does not let the node use any others.
   if (step.guard.record.primary.parkedTag !== null) return null;
   try {
     const former = formerNode(step.guard.migration);

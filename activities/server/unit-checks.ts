@@ -19,7 +19,7 @@ type FileTest = (found: Stats, path: string) => boolean | Promise<boolean>;
 
 const isExecutable: FileTest = (found) => found.isFile() && (found.mode & 0o111) !== 0;
 
-/** By the name after `Condition` or `Assert` (systemd.unit(5)). */
+/** The file test of each condition, by the name after `Condition` or `Assert` (systemd.unit(5)). */
 const conditions: Readonly<Record<string, FileTest>> = {
   PathExists: () => true,
   PathIsMountPoint: (found) => found.isDirectory() || found.isFile(),
@@ -29,7 +29,10 @@ const conditions: Readonly<Record<string, FileTest>> = {
   FileIsExecutable: isExecutable,
 };
 
-/** Null if the agent cannot tell, as for a path with a specifier or a wildcard. */
+/**
+ * Tests a path. Returns null if the agent cannot tell, as for a path with a specifier or a
+ * wildcard.
+ */
 export async function passes(path: string, test: FileTest = () => true): Promise<boolean | null> {
   if (!/^\/[^%*?[]*$/.test(path)) return null;
   try {
@@ -111,14 +114,19 @@ export async function unmetRequirements(
   return unmet;
 }
 
-/** An empty assignment discards those before it. */
+/**
+ * Returns a unit file's assignments with this prefix. An empty assignment discards those before it.
+ */
 function assignments(text: string, prefix: string): { name: string; value: string }[] {
   const lines = text.matchAll(new RegExp(String.raw`^[ \t]*${prefix}(\w*)[ \t]*=(.*)`, 'gm'));
   const all = [...lines].map(([, name = '', value = '']) => ({ name, value: value.trim() }));
   return all.slice(all.findLastIndex(({ value }) => value === '') + 1);
 }
 
-/** `!` negates a condition, and one of those with `|` is enough. */
+/**
+ * Returns the conditions that are not met. `!` negates a condition, and of the conditions with `|`,
+ * only one must hold.
+ */
 async function unmetConditions(text: string, kind: string, look: typeof passes): Promise<string[]> {
   const judged = [];
   for (const { name, value } of assignments(text, kind)) {
@@ -155,7 +163,8 @@ export async function isReplaced(
   if (found === null && (await passes(path)) === false) return true;
   if (found === null) throw new Error(`the agent may not inspect ${path}`);
   if (mapped !== null) return !isSameFile(mapped, found);
-  // The agent may not inspect the process, so only the age of the file or its link tells.
+  // The agent may not inspect the process, so only the age of the file or its link shows a
+  // replacement.
   return [found, await lstat(path)].some((one) => (one.birthtimeMs || one.ctimeMs) > startedMs);
 }
 
@@ -185,7 +194,7 @@ export async function stopManner(
     const [, leave, word = leave] = leaving.exec(text) ?? [];
     return word === undefined ? [] : `${by} runs "${word}"`;
   });
-  // A wrapper may pass the unit's signal on as another.
+  // A wrapper may pass the unit's signal on as a different signal.
   const senders = `${ofUnit}\n${await commandsText(unit, 'ExecStart')}`;
   const sent = [
     ...senders.matchAll(/kill(?:all)? +(?:(?:-s |--signal[ =]|-)(?:SIG)?([A-Z\d]+))?/g),

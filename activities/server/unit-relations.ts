@@ -56,14 +56,14 @@ async function startProblem(
   unit: Unit,
   { needer, setting }: { readonly needer: Unit; readonly setting: string },
 ): Promise<string | null> {
-  // The job that verifies it fails at once, and takes the start with it in either order (job.c).
+  // The job that verifies a requisite fails at once, and fails the start in either order (job.c).
   if (setting === 'Requisite') return 'would not be active';
   const isBound = setting === 'BindsTo';
-  // Otherwise the start does not wait for its result.
+  // Without BindsTo= or After=, the start does not wait for this unit's result.
   if (!isBound && !needer.words('After').includes(unit.name)) return null;
   if (unit.name.endsWith('.device')) return 'is absent';
   if (unit.value('ActiveState') === 'failed') return 'has failed';
-  // An unmet condition skips a unit, which only BindsTo= minds.
+  // An unmet condition only skips a unit, which matters only to BindsTo=.
   const unmet = (await unmetRequirements(unit)).find(
     (line) => isBound || !line.startsWith('Condition'),
   );
@@ -74,9 +74,9 @@ const machineEnders =
   /^(systemd-)?((soft-)?reboot|poweroff|halt|kexec|exit|shutdown|rescue|emergency)\.\w+$/;
 
 /**
- * A server may exit with any status at its stop, as Consul 1.7 does with 1, so the actions for
- * both results count.
- * @throws Obstacle if one of them takes the machine down
+ * A server may exit with any status at its stop, as Consul 1.7 does with 1, so the actions for both
+ * results count.
+ * @throws Obstacle if one of those actions takes the machine down
  */
 export function requireQuietEnd(unit: Unit): string | Warning {
   const set = (name: string): string[] =>

@@ -38,7 +38,9 @@ function isServer(config: AdapterConfig): config is ServerAccess {
   return config.kind in serverPrograms;
 }
 
-/** The replica's own adapter, else its cluster's. */
+/**
+ * Returns the configuration of the replica's own adapter, or else that of its cluster's adapter.
+ */
 function configOf(
   { clusters, replicas }: AgentConfig,
   replica: ReplicaName,

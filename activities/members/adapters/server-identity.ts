@@ -4,7 +4,10 @@ import { z } from 'zod';
 import type { ServerApi } from './server-api.ts';
 import { askVault, raftAddressOf } from './vault-adapter.ts';
 
-/** A server for which one of these changes is another member, or none. */
+/**
+ * The aspects of a server's identity. If any of them changes, the server is another member, or no
+ * member.
+ */
 export const aspects = ['id', 'name', 'group', 'isServer', 'address', 'port', 'protocol'] as const;
 
 export type Aspect = (typeof aspects)[number];
@@ -59,8 +62,8 @@ const nomadSchema = z
 const advertisedSchema = z.object({ nodes: z.array(z.object({ cluster_address: z.string() })) });
 
 /**
- * @param address the Raft address that Vault is configured with, which tells its standbys apart
- * @throws Error that says why the server does not tell
+ * @param address Vault's configured Raft address, which distinguishes its standbys
+ * @throws Error that says why the server does not report its identity
  */
 export async function askIdentity(api: ServerApi, address?: string): Promise<Identity> {
   if (api.program === 'consul') return api.get('agent/self', consulSchema);
