@@ -20,13 +20,13 @@ export const limits = {
   headerBytes: 16 * kibibyte,
   /** Concurrent requests, not counting streams. */
   requests: 200,
-  /** Concurrent pauses, stops and new freezes, in addition to those. */
+  /** Concurrent pauses, stops and new freezes, in addition to `requests`. */
   holds: 50,
-  /** The part of each of these two limits that one token or user may take. */
+  /** The part of `requests` and of `holds` that one token or user may take. */
   shareOfOne: 0.5,
   /** The longest time that `Prefer: wait` delays the response to a change. */
   waitSeconds: 60,
-  /** A read of Temporal fails after this time, so that it frees its place. */
+  /** A read of Temporal fails after this time, so that its request frees its slot. */
   readMs: 8_000,
   /** Concurrent event streams. */
   streams: 500,
@@ -34,6 +34,6 @@ export const limits = {
   streamsOfOne: 250,
   /** A client that takes longer than this to send its request is disconnected. */
   requestMs: 30_000,
-  /** How often that limit is checked. Node's default of 30 s would double the limit. */
+  /** How often `requestMs` is checked. Node's default of 30 s would double the limit. */
   checkMs: 5_000,
 } as const;

@@ -244,8 +244,8 @@ export class ApiMetrics {
 }
 
 /**
- * Gives null if the read fails or is late. Gauges and scrapes share the read in progress, so a
- * server that is away gets only one at a time.
+ * Wraps a read so that it returns null if it fails or is late. Gauges and scrapes share the read in
+ * progress, so an unreachable server gets only one read at a time.
  */
 function inTime<Answer>(read: () => Promise<Answer>): () => Promise<Answer | null> {
   let reading: Promise<Answer | null> | null = null;

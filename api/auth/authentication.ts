@@ -38,7 +38,7 @@ const anyone: Principal = {
   by: 'none',
 };
 
-/** Longer than any token. */
+/** The pattern's length limit is above that of any token. */
 const secretPattern = /^Bearer ([A-Za-z0-9_-]{1,200})$/i;
 
 export class Authentication {
@@ -73,7 +73,8 @@ export class Authentication {
   };
 
   /**
-   * Whether the token is still valid. Streams need this, because they outlive the request's check.
+   * Whether the token is still valid. A stream must ask again, because it outlives the check of its
+   * request.
    */
   async stillAllowed({ secret }: Principal): Promise<boolean> {
     if (this.#tokens === null || secret === null) return true;

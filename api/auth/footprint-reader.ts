@@ -55,7 +55,7 @@ interface Found extends Partial<Pick<Footprint, 'doubt' | 'mayPass'>> {
   readonly rolloutId?: string | null;
   /** The machine and source that were judged. The start must use these. */
   readonly placement?: Placement;
-  /** The same for the start of a rollout. */
+  /** The members that were judged. The start of a rollout must use these. */
   readonly members?: readonly DeclaredMember[];
 }
 
@@ -177,7 +177,10 @@ export class FootprintReader {
     return { touched, rolloutId, members };
   }
 
-  /** A resume continues the outermost interrupted run, so a member's touches its whole cluster. */
+  /**
+   * A resume continues the outermost interrupted run, so resuming a member touches its whole
+   * cluster.
+   */
   async #interruptedRun(change: MigrationSteering | RolloutSteering): Promise<Found | null> {
     const { cluster } = change;
     const found = await findInterrupted(
@@ -240,7 +243,8 @@ export class FootprintReader {
     const single =
       member && (await this.#sources.recall({ subject: replicaWorkflowId({ cluster, member }) }));
     if (single && single.past?.endedMs === null) {
-      // The store has only the machine of a single migration.
+      // For a single migration, the store has only the machine, so the inventory supplies the
+      // source.
       const replica = { cluster, member };
       const { host = '', source } = declaredMember(this.#inventory, replica) ?? {};
       if (source === undefined || single.past.host !== host)
@@ -318,7 +322,10 @@ export class FootprintReader {
     return null;
   }
 
-  /** Null if the run does not answer. The route itself refuses to steer one that is not running. */
+  /**
+   * Queries a run's status; null if the run does not answer. The route itself refuses to steer a
+   * run that is not running.
+   */
   #status<Status extends ClusterStatus | MigrationStatus>(
     workflowId: string,
     query: string,

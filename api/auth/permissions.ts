@@ -26,7 +26,7 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** The machine and source that a limited caller's start was judged by. */
     placement: Placement | null;
-    /** The same for the start of a rollout. */
+    /** The members that a limited caller's start of a rollout was judged by. */
     members: readonly DeclaredMember[] | null;
   }
 }
@@ -136,7 +136,7 @@ export class Permissions {
     throw await this.#audited(request, fail(code, { action, setting, required, actual }));
   }
 
-  /** @returns the role of the grant that allows it */
+  /** @returns the role of the grant that allows the request */
   async #requireUnlimited(request: FastifyRequest, required: Role): Promise<Role> {
     const grant = unlimited(principalOf(request).grants, required);
     if (grant !== undefined) return grant.role;
@@ -179,7 +179,9 @@ export async function permittedRequests(
   return permitted;
 }
 
-/** Judges each limited grant alone, by today's inventory. Two grants never add up. */
+/**
+ * Judges each limited grant alone, against the current inventory. Two grants are never combined.
+ */
 async function judgeOf(
   context: ReaderContext,
   grants: readonly Grant[],

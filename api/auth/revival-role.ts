@@ -1,6 +1,6 @@
 /**
  * Finds out whether a start or a resume would continue what somebody has abandoned, or may have
- * (AUTH-1). Either request can, so both ask here.
+ * (AUTH-1). Both requests can do that, so both use this module.
  */
 import type { FastifyRequest } from 'fastify';
 
@@ -28,7 +28,7 @@ type Context = Pick<ApiContext, 'temporal' | 'store'>;
 export interface Revived {
   /** The run that the request would start a workflow for, or resume. */
   readonly workflowId: string;
-  /** Why that needs the role `approve`; null if it does not. */
+  /** Why the request needs the role `approve`; null if it does not. */
   readonly reason: string | null;
 }
 
@@ -39,7 +39,7 @@ interface Continuing extends Wanted {
   readonly ifInterrupted?: boolean | undefined;
 }
 
-/** Null if the request continues nothing. */
+/** Returns the run that the request would continue, or null if there is none. */
 export async function revivedBy(
   context: Context,
   request: FastifyRequest,
@@ -60,7 +60,8 @@ export async function revivedBy(
     const { approval, next } = await readSituation(sources, run, { isWhole: true });
     const { parent, workflowId: own } = outermost(run);
     const isByParent = wanted.ifInterrupted === true && parent !== null && 'running' in parent;
-    // The running parent continues it unasked, or is held, so the request changes nothing.
+    // The running parent either continues the run by itself or is held, so the request changes
+    // nothing.
     if (isByParent && next?.ifInterrupted !== true)
       return { workflowId: parent.running, reason: null };
     return { workflowId: isByParent ? parent.running : own, reason: approval };

@@ -26,13 +26,15 @@ type Rules<Body> = { readonly [Field in keyof Body]-?: Rule<Exclude<Body[Field],
 
 type Scalar = string | number | boolean | null;
 
-/** Says what to migrate, when or how fast. Every check still applies. */
+/** The rule for a field that says what to migrate, when or how fast. Every check still applies. */
 const ordinary: Rule<Scalar | readonly Scalar[]> = () => null;
 
-/** Takes effect only once an approver, who sees the policy, has approved. */
+/**
+ * The rule for a field that takes effect only once an approver, who sees the policy, has approved.
+ */
 const afterApproval: Rule<Scalar> = () => null;
 
-/** Names storage, clusters, gates or times, and has no setting within it. */
+/** The rule for a field that names storage, clusters, gates or times, and contains no setting. */
 const address: Rule<unknown> = () => null;
 
 function privileged<Value>(
@@ -96,7 +98,7 @@ const migration = fields<StartMigration>({
   }),
 });
 
-/** @param awaited the kinds of approval with which every member waits for one */
+/** @param awaited the kinds of approval under which every member waits for an approval */
 function rolloutPolicy(awaited: readonly RolloutPolicy['approval'][]): Rule<RolloutPolicy> {
   return fields<RolloutPolicy>({
     // A rollout waits for its approval before it stops a member for an upgrade.
@@ -149,7 +151,7 @@ const fleet = fields<StartFleet>({
   reason: ordinary,
 });
 
-/** @param start its body as its schema has parsed it, with the defaults */
+/** @param start the start's body as parsed by its schema, with the defaults */
 export function roleToStart(start: Start): StartRole {
   const privilege = privilegeOf(start);
   return privilege === null ? { role: 'operate' } : { role: 'approve', ...privilege };

@@ -5,10 +5,10 @@ import { clusterWorkflowId } from '../../core/ids.ts';
 import { soaksAsWhole, type FleetDetails, type PinnedCluster } from '../../core/view/fleet-view.ts';
 import type { FleetStatus } from '../../workflows/messages.ts';
 
-/** Clusters that are named whatever their state. More would make each event too large. */
+/** How many clusters are named whatever their state. More would make each event too large. */
 const mostPinned = 200;
 
-/** Clusters that are asked for their members. A watched fleet is read once a second. */
+/** How many clusters are asked for their members. A watched fleet is read once a second. */
 const mostAsked = 12;
 
 /** A silent cluster must not hold up the fleet's own status for long. */
@@ -35,7 +35,10 @@ export async function fleetDetails(
 type Run = { readonly cluster: string; readonly rolloutId: string };
 type Reports = NonNullable<FleetDetails['reports']>;
 
-/** The report of the cluster's own screen. Without it, the view uses the fleet's last one. */
+/**
+ * Reads the report that the cluster's own screen shows. Without that report, the view uses the
+ * fleet's last report of the cluster.
+ */
 async function reportOf(clusters: ClusterClient, run: Run): Promise<Reports> {
   const signal = AbortSignal.timeout(answerWithinMs);
   const report = await clusters.status(run.cluster, { signal }).catch(() => null);

@@ -39,11 +39,12 @@ const storedAs = 'operation';
 export interface Change {
   /** The change's name in the audit log, such as `migration.pause`. */
   readonly action: string;
-  /** What it changes, such as `replica/<cluster>/<member>`. */
+  /** The subject of the change, such as `replica/<cluster>/<member>`. */
   readonly subject: string;
   readonly reason?: string | undefined;
   /**
-   * Whether the audit log records it. False for an operation that changes nothing, such as a plan.
+   * Whether the audit log records the change. False for an operation that changes nothing, such as
+   * a plan.
    */
   readonly audited?: boolean;
   /** The requested action; a function if that depends on the current state. */
@@ -53,7 +54,7 @@ export interface Change {
 export interface Deed {
   /** The digests that the change is based on, such as an input's or a proof's. */
   readonly digests: readonly string[];
-  /** The id of the run that it starts, whose report has the change's reason. */
+  /** The id of the run that the change starts. That run's report has the change's reason. */
   readonly starts?: string;
   /** Makes the change. It must be idempotent for the same operation id. */
   run(): Promise<unknown>;
@@ -88,7 +89,7 @@ export class Changes {
   readonly #store: ControlStore;
   readonly #problemOf: (error: unknown, instance: string) => Problem;
   readonly #underWay = new Map<string, Promise<OperationAnswer>>();
-  /** Each ends the wait of one response. */
+  /** Each controller ends the wait of one response. */
   readonly #waits = new Set<AbortController>();
   #isRenewing = false;
 
@@ -181,7 +182,7 @@ export class Changes {
 
   /**
    * Reads the state of an operation.
-   * @throws `operation.not-found`, also for one whose server has died
+   * @throws `operation.not-found`, also for an operation whose server has died
    */
   async operation(id: string): Promise<OperationAnswer> {
     const found = await this.#store.operations.find({ principal: storedAs, key: id });
@@ -204,8 +205,8 @@ export class Changes {
   }
 
   /**
-   * Runs and audits a change. It never rejects with an error of the change itself, because that
-   * error is its outcome.
+   * Runs and audits a change. An error of the change itself does not reject the promise, because
+   * that error is the outcome.
    */
   async #run({ id, principal, change, createdAt, log }: Taken): Promise<OperationAnswer> {
     const by = identityOf(principal);

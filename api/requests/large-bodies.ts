@@ -21,13 +21,16 @@ export async function readInventoryBody(bytes: Buffer): Promise<GivenInventory> 
   throw new UnfitFields(reading.errors);
 }
 
-/** A text with a YAML anchor may be large once its aliases are expanded. */
+/**
+ * Whether a body is small enough to parse without a thread. A text with a YAML anchor may be large
+ * once its aliases are expanded.
+ */
 function isSmall(body: string | Uint8Array): boolean {
   return body.length <= limits.bodyBytes && !(typeof body === 'string' && /&\S/.test(body));
 }
 
 /**
- * Calls a reader, in a thread if the body is large. That is its first argument.
+ * Calls a reader, in a thread if the body is large. The body is the reader's first argument.
  * @throws `request.invalid` if the thread runs out of memory
  */
 export async function readBy<Name extends keyof Readers>(

@@ -15,7 +15,10 @@ export type FleetReading =
 
 type Given = z.infer<typeof fleetFileSchema> | z.infer<typeof listedFleetFileSchema>;
 
-/** A union would report the problems of both forms. */
+/**
+ * Chooses the schema for the form that the file has. A union would report the problems of both
+ * forms.
+ */
 function schemaOf(content: unknown): z.ZodType<Given> {
   const isList = Array.isArray(valueAt(content, ['inventory', 'clusters']));
   return isList ? listedFleetFileSchema : fleetFileSchema;
@@ -45,7 +48,7 @@ export function readFleetFile(text: string): FleetReading {
   return { ok: true, file: { inventory: found?.inventory ?? null, schedules, freezes } };
 }
 
-/** Adds their lines to the problems of a text that {@link readFleetFile} has accepted. */
+/** Adds line numbers to the problems of a text that {@link readFleetFile} has accepted. */
 export function placedProblems(
   text: string,
   problems: readonly ApplyProblem[],

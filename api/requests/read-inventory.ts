@@ -1,4 +1,6 @@
-/** Validates the inventory in a request and fills in its defaults. A large one takes seconds. */
+/**
+ * Validates the inventory in a request and fills in its defaults. A large inventory takes seconds.
+ */
 import {
   checkInventory,
   declaredBy,
@@ -17,14 +19,14 @@ import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { pointerOf } from '../problems.ts';
 import { bodyText } from './json-body.ts';
 
-/** With all defaults filled in. */
+/** An inventory with all defaults filled in. */
 export interface GivenInventory {
   /** Canonical JSON. */
   readonly content: string;
   readonly digest: string;
 }
 
-/** Can be sent between threads. */
+/** The result of reading an inventory, in a form that can be sent between threads. */
 export type InventoryReading =
   | { readonly ok: true; readonly given: GivenInventory }
   | { readonly ok: false; readonly errors: readonly FieldProblem[] };
@@ -34,7 +36,7 @@ export function readInventory(bytes: Uint8Array): InventoryReading {
   let body: { inventory?: unknown; clusters?: unknown } | null;
   try {
     text = bodyText(Buffer.from(bytes));
-    // An inventory may be YAML, a body may not.
+    // An inventory file may be YAML, but a request's body must be JSON.
     body = JSON.parse(text.replace(/^\ufeff/, '')) as typeof body;
   } catch (error) {
     return { ok: false, errors: [{ in: 'body', pointer: '', detail: messageOf(error) }] };
@@ -68,7 +70,10 @@ const wrapped = storedInventorySchema
   .strict()
   .transform(({ inventory }) => inventory);
 
-/** Checks what GET returns, or its `inventory`, by the rules of a file. Its order is kept. */
+/**
+ * Checks a response of GET, or its `inventory` field, by the rules of an inventory file. The
+ * inventory keeps its order.
+ */
 export function checkReturned(text: string, isWrapped: boolean): CheckedInventory {
   const read = isWrapped ? checkYaml(text, exactly(wrapped)) : checkYaml(text, exactly(declared));
   if (!read.ok) return read;

@@ -1,6 +1,6 @@
 /**
  * Reads the input of a cluster's latest run. Its workflow knows about changed members, but may not
- * answer. The first event of its history then has the input, and needs no worker.
+ * answer. The input is then read from the first event of the history, which needs no worker.
  */
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 

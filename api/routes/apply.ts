@@ -22,7 +22,7 @@ import { limits } from '../limits.ts';
 import type { Asker } from '../requests/idempotent-changes.ts';
 import { readBy } from '../requests/large-bodies.ts';
 
-/** How long an apply waits for one that another server makes. */
+/** How long an apply waits for an apply that another server is running. */
 const waitMs = 60_000;
 
 export function addApply(app: ApiApp, context: ApiContext): void {
@@ -77,7 +77,7 @@ export function addApply(app: ApiApp, context: ApiContext): void {
       return context.changes.take(request, reply, (as) => ({
         action: 'apply',
         subject: 'inventory',
-        // Each of its changes has its own lines.
+        // Each change that the apply makes writes its own audit lines.
         audited: false,
         does: { digests: [], run: () => apply(as) },
       }));

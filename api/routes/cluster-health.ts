@@ -1,4 +1,4 @@
-/** What the fleet's check and the runs have stored. No machine is asked. */
+/** Routes that return what the fleet's check and the runs have stored. They ask no machine. */
 import { z } from 'zod';
 
 import { lostRollouts } from '../../client/health/lost-rollouts.ts';

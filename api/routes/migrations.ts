@@ -212,7 +212,10 @@ function addStarts(app: ApiApp, context: ApiContext): void {
     };
   }
 
-  /** A complete body is checked at once, so that its key stays unused if it is invalid. */
+  /**
+   * Builds the change from the migration's input. A complete body is checked at once, so that an
+   * invalid body leaves its idempotency key unused.
+   */
   function withInput(
     { gates: _gates, ...given }: StartMigration,
     as: Asker,
@@ -236,7 +239,7 @@ function addResumeFromRecord(app: ApiApp, context: ApiContext): void {
   app.post(
     '/v1/migrations/:cluster/:member/resume-from-record',
     {
-      // It undoes an abandon, which takes this role.
+      // This request undoes an abandon, which requires the role `approve`.
       config: { role: 'approve' },
       schema: {
         tags,

@@ -300,7 +300,7 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
 
 /**
  * Copies a changed schedule into the store. If that fails, the change has still been made, and the
- * store worker copies it a little later.
+ * store worker copies the schedule a little later.
  */
 async function kept<Result extends { schedule: string }>(
   { temporal: client, store }: ApiContext,
