@@ -52,14 +52,20 @@ const { values } = parseArgs({
     runs: { type: 'string', default: '3' },
     /** Only moves whose name matches one of these patterns, split at commas; or one cache. */
     only: { type: 'string', default: '' },
-    /** A built checkout of another release, whose agent is measured in pairs with this one. */
+    /**
+     * A built checkout of another release, whose agent is measured in pairs with this release's
+     * agent.
+     */
     against: { type: 'string' },
     huge: { type: 'boolean', default: false },
     /** Compacts a `vault.db` of small values instead, beside bbolt's own compaction. */
     vault: { type: 'boolean', default: false },
-    /** The file has lost most of its keys, and is stored on a disk with a cloud's limits. */
+    /**
+     * With this option, `vault.db` has lost most of its keys, and is stored on a disk with a
+     * cloud's limits.
+     */
     limited: { type: 'boolean', default: false },
-    /** How many values were written to that file. A second file gets a tenth of them. */
+    /** How many values were written to `vault.db`. A second file gets a tenth of them. */
     keys: { type: 'string', default: '1220000' },
     /** Also print where the time goes. */
     steps: { type: 'boolean', default: false },
@@ -74,7 +80,10 @@ type Move = readonly [
   write?: (at: string) => Promise<void>,
 ];
 
-/** Every family is a source and a target. All are in place, as Consul, Nomad and Vault need it. */
+/**
+ * Every family is a source and a target. All moves are in place, as Consul, Nomad and Vault
+ * require.
+ */
 const moves: readonly Move[] = [
   ['boltdb', 'wal', 'tiny', (at) => writeSource('boltdb', at, 16 * 1024)],
   ['boltdb', 'wal', '20,000 entries and a 300 MB snapshot', writeWithSnapshot],
@@ -89,7 +98,7 @@ const moves: readonly Move[] = [
   ['sqlite', 'local'],
 ];
 
-/** Only with `--huge`, once each and without a reference. */
+/** These moves run only with `--huge`, once each and without a reference. */
 const hugeMoves: readonly Move[] = [
   ['boltdb', 'boltdb', '10 GB of which 100 MB are in use', writeMostlyFree],
   ['boltdb', 'boltdb', 'a 5 GB vault.db in use', writeWithVaultDb],
@@ -106,7 +115,7 @@ let agents = 0;
 
 interface Downtime {
   readonly seconds: number;
-  /** The agent's peak. */
+  /** The agent's peak memory. */
   readonly megabytes: number;
   /** Seconds in each step, and `between` them: in Temporal and in the writes of the record. */
   readonly steps: ReadonlyMap<string, number>;
@@ -120,7 +129,7 @@ function cacheCommand(cache: Cache, file: string): string {
   return `dd if="${file}" of=/dev/null status=none ${cache === 'warm' ? 'bs=1M' : 'iflag=nocache count=0'}`;
 }
 
-/** Runs `use` on a copy of the seed, and deletes that. */
+/** Runs `use` on a copy of the seed, and then deletes the copy. */
 async function withData<Result>(cache: Cache, use: () => Promise<Result>): Promise<Result> {
   await bash(`${values.huge ? 'mv' : 'cp -a'} "${seed}" "${data}" && : > "${times}" && sync`);
   const drop = `for f in "${data}"/vault.db*; do ${cacheCommand(cache, '$f')}; done 2>/dev/null; true`;
@@ -137,7 +146,9 @@ async function withData<Result>(cache: Cache, use: () => Promise<Result>): Promi
 /** Puts a shell, and what it starts, under the limits of the disk. */
 const limit = disk === null ? '' : `echo $$ > "${disk.processes}" && `;
 
-/** With a new agent of the release in `checkout`, as on a server that is migrated once. */
+/**
+ * Runs `use` with a new agent of the release in `checkout`, as on a server that is migrated once.
+ */
 async function withAgent<Result>(
   [from, to]: Move,
   { checkout, cache }: { readonly checkout: string; readonly cache: Cache },
@@ -311,7 +322,10 @@ async function measureMoves(): Promise<void> {
   }
 }
 
-/** Both references are bbolt's `Compact`, which proves nothing, until its result is durable. */
+/**
+ * Measures the compaction of `vault.db`. Both references time bbolt's `Compact`, which validates
+ * nothing, until its result is durable.
+ */
 async function measureVaultDb(): Promise<void> {
   const [oracle, file] = [join(work, 'oracle'), join(data, 'vault.db')];
   const move: Move = ['boltdb', 'boltdb'];

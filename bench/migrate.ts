@@ -30,7 +30,9 @@ const { values } = parseArgs({
 
 /** In seconds since the command was started. */
 interface Timeline {
-  /** The command follows the rollout from the line that names the web page. */
+  /**
+   * When the command begins to follow the rollout, as shown by the line that names the web page.
+   */
   readonly following: number;
   readonly result: number;
   readonly exit: number;

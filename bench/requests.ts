@@ -60,7 +60,10 @@ async function readJson<Content>(name: string): Promise<Content> {
   return JSON.parse(await readFile(fleet.path(name), 'utf8')) as Content;
 }
 
-/** Writes a fleet's file, whose further clusters exist only in it. @returns its text */
+/**
+ * Writes a fleet's file, padded with clusters that exist nowhere else.
+ * @returns the file's text
+ */
 async function writeFleetFile(size: number): Promise<string> {
   const inventory = await readJson<{ clusters: Record<string, object> }>('inventory.yaml');
   const policy = await readJson<object>('policy.yaml');
@@ -125,7 +128,10 @@ function requestsWith(file: string): Record<string, Request> {
   };
 }
 
-/** The run has waited so long that its own next question to the store is over ten seconds away. */
+/**
+ * Measures how soon a run continues after its freeze is lifted. The run has waited so long that its
+ * next poll of the store is over ten seconds away.
+ */
 async function secondsAfterLift(): Promise<number> {
   const { freeze } = await api.freezes.create({ cluster: 'frozen', reason: 'bench' });
   await fleet.startCluster('frozen');
