@@ -19,7 +19,7 @@ import { forOutput } from '../watch/fit-lines.ts';
 
 const usualPort = 8240;
 
-/** Long enough to see on the page what a killed process causes. */
+/** How long a killed process stays down: long enough to see the effect on the page. */
 const downSeconds = 10;
 
 /** How often the rollout's state is read for the terminal. */
@@ -102,7 +102,7 @@ ${commandsText}
 `;
 }
 
-/** The time between the start and the visitor's `quit`. */
+/** The interactive part of the demo, from its start until the visitor's `quit`. */
 class Visit {
   readonly ended: Promise<undefined>;
   readonly #end = new AbortController();

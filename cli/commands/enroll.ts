@@ -1,6 +1,6 @@
 /**
- * `quorumshift enroll`: surveys a cluster's machines, plans the difference to what they should
- * have, asks once, and carries that out. It keeps no progress, so a repeated run is like any other.
+ * `quorumshift enroll`: surveys a cluster's machines, plans the changes that they need, asks once,
+ * and applies the plan. The command keeps no progress, so a repeated run is like any other.
  */
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, hasCode } from '../../core/errors.ts';

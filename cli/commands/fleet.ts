@@ -140,7 +140,7 @@ async function treeOf({ fleets, clusters }: ControlPlane, fleet: FleetRun): Prom
   const members = await Promise.all(
     shown.map(({ cluster }) => clusters.status(cluster).catch(() => null)),
   );
-  // Another rollout may have the cluster.
+  // Another rollout may be migrating the cluster.
   const own = members.flatMap((one) => (one?.rolloutId === report.rolloutId ? one : []));
   return { ...report, members: own };
 }

@@ -72,7 +72,10 @@ export async function rollbackFromRecord(
   return started;
 }
 
-/** The refusal of an abandoned migration prints this same command with `--lift`. */
+/**
+ * Builds an error handler, so that the refusal of an abandoned migration prints this same command
+ * with `--lift`.
+ */
 function refusing(request: string, { stateDir }: FromRecordOptions): (error: unknown) => never {
   const where = stateDir === defaultStateDir() ? '' : ` --state-dir ${printedWord(stateDir)}`;
   return (error) => {
@@ -84,7 +87,7 @@ function adoptedText({ id, phase }: MigrationState, { fresh }: StartedMigration)
   return fresh ? `adopted migration ${id} in phase ${phase}` : `migration ${id} is already running`;
 }
 
-/** @throws `migration.illegal-action` once it is final */
+/** @throws `migration.illegal-action` once the migration is final */
 function requireWayBack(replica: string, migration: MigrationState): void {
   const { phase, rollback } = migration;
   if (rollback !== null || rollbackStart(migration) !== null) return;

@@ -71,7 +71,10 @@ function steer(call: Steering, goal?: Goal) {
   };
 }
 
-/** For a decision, which the machine may refuse. @param isPending until the machine has it */
+/**
+ * Wraps a decision that the machine may refuse, and waits to see whether it does.
+ * @param isPending true until the machine has the decision
+ */
 function confirmed(
   call: Steering,
   isPending: (status: MigrationStatus) => boolean,
@@ -86,7 +89,7 @@ function confirmed(
         return {
           waits: [status?.waiting],
           isPending: status === null || (isAtWork && isPending(status)),
-          // Whatever has stopped a finalize, it has not happened.
+          // Any failure counts as a refusal of a finalize, because the finalize has not happened.
           refusal: isFinalize && status?.waiting?.kind === 'failed' ? status.waiting : undefined,
         };
       },

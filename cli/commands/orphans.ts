@@ -39,7 +39,7 @@ interface Plane extends Pick<ControlPlane, 'clusters' | 'fleets'> {
   resumeMigration(orphan: Orphan): Promise<unknown>;
 }
 
-/** `remedy` says why it was not resumed. */
+/** `remedy` says why the run was not resumed. */
 type Handled<Run> = Run & { readonly resumed: boolean; readonly remedy: string | null };
 
 interface Outcome {
@@ -50,7 +50,7 @@ interface Outcome {
 
 const startedAtOnce = 8;
 
-/** It lifts no hold. */
+/** This form of resume lifts no hold. */
 const form: ResumeForm = { ifInterrupted: true };
 
 export async function orphans(replicas: readonly string[], options: OrphansOptions): Promise<void> {
@@ -81,7 +81,7 @@ async function handle(
         kind === 'fleet'
           ? plane.fleets.resume({ fleet: name, rolloutId }, form)
           : plane.clusters.resume({ cluster: name, rolloutId }, form);
-      // Somebody has ended or held it on purpose, so only its own command undoes that.
+      // If somebody has ended or held the run on purpose, only the run's own command undoes that.
       const { holds = [], next } = run.situation ?? {};
       const isMeant =
         run.cause === 'abandoned' ||
@@ -96,7 +96,8 @@ async function handle(
   const migrations = await pLimit(startedAtOnce).map(chosen, async (orphan) => {
     const { situation } = orphan;
     const rolloutId = rolloutIdOf(orphan.migrationId);
-    // A member that its rollout has given up continues from its record, if it is named.
+    // A member that its rollout has given up continues from its record, if the operator names the
+    // member.
     const isFromRecord = rolloutId !== null && named.length > 0;
     const isAbandoned = situation !== undefined && abandonsToUndo(situation).length > 0;
     if (!isFromRecord && options.lift === undefined && isAbandoned && situation.next)
@@ -128,7 +129,10 @@ async function handle(
   return { rollouts, orphans: migrations, problems: found.problems };
 }
 
-/** This command for one migration. It names the machine if the stored inventory may lack it. */
+/**
+ * Builds the `orphans` command that resumes one migration. The command names the machine if the
+ * stored inventory may lack it.
+ */
 function commandFor({ replica, host }: Orphan, options: OrphansOptions): string {
   const where = (options.host ?? options.inventory) === undefined ? '' : ` --host ${host}`;
   return `quorumshift orphans ${replicaText(replica)}${where} --resume`;
@@ -212,7 +216,7 @@ async function withPlane<T>(
   });
 }
 
-/** Undefined if no option names a machine. */
+/** Returns the machines that the options name; undefined if they name none. */
 async function hostsOf({ inventory, host }: OrphansOptions): Promise<string[] | undefined> {
   const declared =
     inventory === undefined ? null : await readInventory(controlPlaneFamilies, inventory);

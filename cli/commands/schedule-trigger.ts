@@ -84,7 +84,10 @@ async function follow(started: StartedRun, options: TriggerOptions): Promise<voi
   );
 }
 
-/** The id of the run's rollout; null while it waits. @throws `schedule.not-begun` */
+/**
+ * The id of the run's rollout; null while the run waits.
+ * @throws `schedule.not-begun`
+ */
 async function begunAs(schedules: Schedules, started: StartedRun): Promise<string | null> {
   const { schedule, scheduledAt, rolloutId } = started;
   const notBegun = (reason = ''): Error =>
@@ -97,7 +100,7 @@ async function begunAs(schedules: Schedules, started: StartedRun): Promise<strin
   const run = recent.find(isOwn);
   if (run?.state === 'began') return run.rolloutId;
   if (run?.reason !== undefined) throw notBegun(run.reason);
-  // Only the result tells whether Temporal still has it in its buffer.
+  // Only the result tells whether Temporal still has the run in its buffer.
   if (run === undefined && running === 0) return (await schedules.result(started)).rolloutId;
   return null;
 }

@@ -271,6 +271,6 @@ export const resume = steer('resumed', requests.resume);
 
 export async function remove(schedule: string, options: ScheduleOptions): Promise<void> {
   await steer('deleted', requests.delete)(schedule, options);
-  // Otherwise the store worker does this a little later.
+  // Without a local store, the store worker removes the stored copy a little later.
   await withLocalStore(options, (store) => store.schedules.declare(schedule, null));
 }

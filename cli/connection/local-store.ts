@@ -1,4 +1,4 @@
-/** Keeps a hold in this machine's control store, if nothing else can take it (OPS-20). */
+/** Keeps a hold in this machine's control store, if nothing else can take the hold (OPS-20). */
 import { randomUUID } from 'node:crypto';
 
 import type { RunSubject } from '../../client/run-names.ts';

@@ -7,7 +7,10 @@ import { inventorySchema, type Inventory } from '../../schemas/inventory.ts';
 export const machines = ['m1', 'm2', 'm3'] as const;
 export type Machine = (typeof machines)[number];
 
-/** With their label `env`. The fleet takes `prod`, and leaves one for the visitor to start. */
+/**
+ * The clusters, each with its label `env`. The fleet takes the `prod` clusters, and leaves one
+ * cluster for the visitor to start.
+ */
 const environments = {
   sessions: 'prod',
   search: 'prod',

@@ -124,7 +124,10 @@ export class DemoSystem {
     await started.ready();
   }
 
-  /** `kill -9`. @returns its process id; undefined if it was not running */
+  /**
+   * Kills the daemon with SIGKILL.
+   * @returns its process id; undefined if it was not running
+   */
   async kill(daemon: Daemon): Promise<number | undefined> {
     const running = this.#daemons.get(daemonText(daemon));
     this.#daemons.delete(daemonText(daemon));

@@ -1,6 +1,6 @@
 /**
- * Carries out a confirmed plan, one machine at a time. It ends at the first that fails, and skips
- * one that is only busy.
+ * Carries out a confirmed plan, one machine at a time. The run ends at the first machine that
+ * fails, and skips a machine that is only busy.
  */
 import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { HealthChecks, type HealthCheck } from '../../client/temporal/health-checks.ts';
@@ -35,7 +35,7 @@ const askMs = 30_000;
 /**
  * Applies the plan to the machines, the inventory and the schedules. The inventory has a cluster
  * only while its machines have their agents (ENROLL-1).
- * @returns the machines that were busy, according to the plan or since
+ * @returns the machines that were busy, whether during the planning or afterwards
  */
 export async function carryOut(
   run: Run,
@@ -67,7 +67,7 @@ export async function carryOut(
     { action: remove ? 'cluster.remove' : 'cluster.enroll', name, reason },
     async () => {
       if (remove) {
-        // The question may have been open for hours.
+        // Check again, because the confirmation prompt may have been open for hours.
         await requireNoMigration(run);
         await storeCluster();
       }
@@ -92,7 +92,10 @@ export async function carryOut(
   return postponed;
 }
 
-/** Decides again, because a revocation is final, and the plan may be hours old. */
+/**
+ * Revokes the keys of departed machines. It checks them again, because a revocation is final, and
+ * the plan may be hours old.
+ */
 async function revoke(run: Run, planned: readonly DepartedMachine[]): Promise<void> {
   const { store, agentsOf, keyDir } = run.control;
   const { inventory } = (await store.inventories.current()) ?? run.control;
@@ -126,8 +129,8 @@ export function failureAfter(changed: readonly string[], cause: unknown): unknow
 
 /**
  * Applies one machine's plan, and waits for its agent.
- * @param changed gets what may no longer be as it was
- * @returns why its agent must not change now; null if the plan was applied
+ * @param changed collects the names of what may have changed
+ * @returns why the machine's agent must not change now; null if the plan was applied
  */
 async function changeMachine(
   run: Run,
@@ -136,7 +139,8 @@ async function changeMachine(
 ): Promise<string | null> {
   const { link, host, change, keys } = machine;
   const { keyDir } = run.control;
-  // A later run could not tell which key a machine had before its files changed.
+  // Record revocations first, because a later run could not tell which key a machine had before its
+  // files changed.
   await appendKeys(
     keyDir,
     keys.filter(({ isRevoked }) => isRevoked),

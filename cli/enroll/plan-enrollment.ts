@@ -70,7 +70,7 @@ export async function planEnrollment(run: Run): Promise<Plan> {
   );
   const ahead = installs ? whyAhead(await allControlWorkers(control.client), terms.version) : null;
   if (ahead !== null) throw refused(cluster, ahead);
-  // These come first, because they may explain why a machine cannot connect.
+  // These warnings come first, because they may explain why a machine cannot connect.
   for (const { host, temporal } of connected)
     for (const text of variableWarnings(temporal.variables))
       run.say(`Warning: on ${host}, ${text}`);
@@ -156,7 +156,10 @@ function requireValid({ control, cluster }: Run, after: DeclaredCluster): void {
   );
 }
 
-/** New labels can take the cluster out of a freeze. */
+/**
+ * Returns notes on the freezes that the cluster would leave. New labels can take the cluster out of
+ * a freeze.
+ */
 async function unfrozenNotes(run: Run, after: DeclaredCluster): Promise<string[]> {
   const before = storedCluster(run);
   if (before === null) return [];

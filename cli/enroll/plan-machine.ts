@@ -1,4 +1,7 @@
-/** The difference between what a machine has and what it should have. It reads no machine. */
+/**
+ * Computes the difference between what a machine has and what it should have. This module reads no
+ * machine.
+ */
 
 import {
   linesAfter,
@@ -79,7 +82,7 @@ class Planning {
   readonly #changesUser: boolean;
   readonly #files: FileChange[] = [];
   readonly #renewed: FileChange[] = [];
-  /** The digests of the hooks and rules that are ours. */
+  /** The digests of the hooks and rules that `enroll` manages. */
   readonly #digests: Record<string, string> = {};
   readonly #actions: string[] = [];
   readonly #notes: string[] = [];
@@ -94,7 +97,8 @@ class Planning {
     this.#wanted = { ...wanted, units, ...(hasOwnHooks && { scripts: {} }) };
     this.#terms = terms;
     this.#survey = survey;
-    // A routine run must not make it root, as it would while a disk is not mounted.
+    // A routine run must not change the agent's user to root, as it would while a disk is not
+    // mounted.
     const isEnrolled = this.#receipt?.settings['replicas'] !== undefined;
     const { user, whyRoot } = agentUser(
       this.#wanted,
@@ -119,7 +123,7 @@ class Planning {
       handWritten: this.#handWritten,
     });
     this.#noteSettings(config);
-    // Each file precedes those that name it.
+    // Each file is planned before the files that refer to it.
     const keepsHooks =
       !this.#program() ||
       this.#survey.records.some(
@@ -225,7 +229,10 @@ class Planning {
     if (!isSameText(path, before, text)) this.#files.push({ path, before, text, mode, ...group });
   }
 
-  /** Plans a file that the agent reads at each use. Without a text, only its owner may change. */
+  /**
+   * Plans a file that the agent reads at each use. If no text is given, only the file's owner may
+   * change.
+   */
   #writeCredential(path: string, given?: string, mode = 0o600): void {
     const before = this.#survey.files[path] ?? null;
     const withoutKey = this.#survey.withoutKeys?.[path];
@@ -244,7 +251,10 @@ class Planning {
       this.#renewed.push(file);
   }
 
-  /** Plans the program's upgrade. @returns false if the kept one may be too old for the hooks */
+  /**
+   * Plans the program's upgrade.
+   * @returns false if the program that the machine keeps may be too old for the hooks
+   */
   #program(): boolean {
     const { agent, storageHost, version: present, files } = this.#survey;
     const { version, digest } = this.#terms;
@@ -341,7 +351,7 @@ class Planning {
     const { agent, files, receipts } = this.#survey;
     const present = files[path];
     const known = receipts.flatMap((receipt) => receipt.digests[path] ?? []);
-    // A rule of `setup` stays the operator's.
+    // A rule that `setup` has written remains the operator's.
     if (agent?.isOurs === false && present === text && known.length === 0 && kind === 'rule')
       return;
     if (!this.#isEdited({ path, text })) {
@@ -391,9 +401,9 @@ class Planning {
   }
 
   /**
-   * Plans the receipt. It is written after its files, so that those of the last run do not look
-   * edited after an interruption. In a first run, a receipt without settings also precedes them,
-   * so that they can be removed.
+   * Plans the receipt. The receipt is written after its files, so that the files of the last run do
+   * not look edited after an interruption. In a first run, a receipt without settings also precedes
+   * the files, so that they can be removed.
    */
   #writeReceipt(): void {
     const { name, overrides, units, roots, settings } = this.#wanted;

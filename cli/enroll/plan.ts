@@ -1,4 +1,7 @@
-/** What `enroll` is given, what it wants each machine to have, and its plan to get there. */
+/**
+ * The types of `enroll`: its input, the wanted state of each machine, and the plan to reach that
+ * state.
+ */
 import type { Client } from '@temporalio/client';
 
 import type {
@@ -53,8 +56,8 @@ export interface Control {
   readonly keys: readonly TrustedKey[];
   readonly inventory: DeclaredInventory;
   /**
-   * The identities that have recently polled under a machine's name. With `asks`, it also waits
-   * some seconds for an answer, because a Temporal that has just restarted lists nobody.
+   * The identities that have recently polled under a machine's name. With `asks`, the call also
+   * waits some seconds for an answer, because a Temporal that has just restarted lists nobody.
    */
   readonly agentsOf: (host: string, how?: { readonly asks: boolean }) => Promise<string[]>;
 }
@@ -77,11 +80,11 @@ export type { Settings };
 
 export interface WantedMachine {
   readonly survey: Survey;
-  /** Its name in options such as `--ssh <name>=<destination>`. */
+  /** The machine's name in options such as `--ssh <name>=<destination>`. */
   readonly name: string;
   readonly host: string;
   readonly members: readonly DeclaredMember[];
-  /** Its members were seen running on their sources. */
+  /** Whether the machine's members were seen running on their sources. */
   readonly isDiscovered: boolean;
   readonly owner: StorageOwner;
   readonly roots: readonly string[];
@@ -93,7 +96,7 @@ export interface WantedMachine {
   readonly secrets: Secrets;
   readonly units: readonly string[];
   readonly overrides: Overrides;
-  /** Its configuration; null if the cluster needs none. */
+  /** The storage host's configuration; null if the cluster needs no storage host. */
   readonly storageHost: (Settings & { readonly roots: readonly string[] }) | null;
 }
 
@@ -103,13 +106,16 @@ export type Linked<T> = T & { readonly link: Link };
 export interface Unreached {
   readonly member: string;
   readonly reason: string;
-  /** A migration has stopped its server, and starts it again. */
+  /** A migration has stopped the member's server, and will start it again. */
   readonly isMigrating?: true;
 }
 
 export interface WantedCluster {
   readonly identity?: string | null;
-  /** A member that these servers do not list may still be one. */
+  /**
+   * Whether the servers' list of members may be outdated, so that an unlisted member may still
+   * belong to the cluster.
+   */
   readonly mayBeOutdated?: boolean;
   readonly unreached?: readonly Unreached[];
   /** The SSH host of each machine, also of those that were not reached. */
@@ -122,7 +128,10 @@ export interface WantedCluster {
 export interface MachinePlan {
   readonly host: string;
   readonly members: readonly string[];
-  /** Credentials that replace others. They go first, because a migration may wait for them. */
+  /**
+   * Credentials that replace older credentials. They are written first, because a migration may be
+   * waiting for them.
+   */
   readonly renewed: readonly FileChange[];
   readonly change: MachineChange;
   /** The lines for the control plane's `trusted-keys`. */
@@ -132,7 +141,10 @@ export interface MachinePlan {
   readonly notes: readonly string[];
   /** The paths of generated hooks that a later run must replace, because a migration is open. */
   readonly outdatedHooks?: readonly string[];
-  /** Its agent serves these members already, so the enrollment does not depend on `change`. */
+  /**
+   * The machine's agent serves these members already, so the enrollment does not depend on
+   * `change`.
+   */
   readonly mayWait?: boolean;
   /** Why `change` is left to a later run (ENROLL-2). */
   readonly postponed?: string;
@@ -151,13 +163,13 @@ export interface Plan {
   readonly before: DeclaredCluster | null;
   readonly after: DeclaredCluster | null;
   readonly notes: readonly string[];
-  /** Absent if it stays as it is. */
+  /** Absent if the enrollment record does not change. */
   readonly enrollment?: EnrollmentRecord;
   readonly revoked?: readonly DepartedMachine[];
   readonly unreached?: readonly Unreached[];
-  /** Those that follow the inventory, and change with it. */
+  /** The schedules that follow the inventory, and change with it. */
   readonly schedules?: readonly FollowedSchedule[];
-  /** The command for a weekly compaction; null if there is no use for it. */
+  /** The command for a weekly compaction; null if the cluster has no use for one. */
   readonly next: string | null;
 }
 

@@ -1,4 +1,7 @@
-/** The loop of a confirmed migration: look, show, and make the request of next-move.ts. */
+/**
+ * The loop of a confirmed migration: read the state, show it, and send the request that
+ * next-move.ts chooses.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
@@ -34,7 +37,7 @@ import { startUndoing, undoObstacles, type Undoing } from './undoing.ts';
 
 const lookEveryMs = 1_000;
 
-/** A machine gets this many looks to connect again, as after this process was frozen. */
+/** How many polls a machine gets to reconnect, for example after this process was frozen. */
 const reconnectLooks = 15;
 
 export interface Followed {
@@ -99,7 +102,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         if (answer === null) return { ...ending, question: move.question };
         wish = answer;
       } else {
-        // A new rollout would otherwise move forward until the next look.
+        // Without an immediate rollback, a new rollout would move forward until the next poll.
         const turnsBack = move.do === 'start' && wish.decision === 'rollback';
         const isSent =
           (await request(run, move, wish)) &&
@@ -109,7 +112,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         wish = wishAfter(move, seen, wish);
       }
     } catch (error) {
-      // The next look shows what has overtaken the request.
+      // The state has changed since the last poll, and the next poll shows how.
       if (hasCode(error, 'rollout.illegal-action')) continue;
       // The command ends by itself if its own Temporal server does.
       const isLate = hasCode(error, 'control.unreachable') || hasCode(error, 'run.store-silent');
@@ -132,7 +135,7 @@ export async function tellRecords(
   return servers.records;
 }
 
-/** Says what the work waits for if it takes long. */
+/** Runs the work and, if it takes long, prints what it waits for. */
 export async function awaiting<T>(
   { display }: Pick<Followed, 'display'>,
   what: string,
@@ -155,7 +158,7 @@ async function passOverrides({ client, job }: Followed): Promise<void> {
 
 /**
  * Sends the `reverted-machine` override if the operator has allowed it and a member waits for it.
- * @returns whether it has sent the override, after which the last look is outdated
+ * @returns whether it has sent the override, after which the last poll is outdated
  */
 async function continueReverted(
   { client, job, allowed }: Followed,
@@ -197,12 +200,15 @@ async function look({ client, job, watch }: Followed): Promise<Look> {
   };
 }
 
-/** A later `--finalize` then knows that it ends no soak early. */
+/**
+ * Notes on the machines which members have soaked, so that a later `--finalize` knows that it ends
+ * no soak early.
+ */
 async function noteSoaked({ job, machines }: Followed, { report }: Look): Promise<void> {
   const members = report?.status?.members ?? [];
   const done = members.filter(({ stage }) => stage === 'soaking' || stage === 'finalized');
   const soaked = done.map(({ member }) => member);
-  // Without the note, that command only assumes less.
+  // A failed write is harmless, because `--finalize` then only assumes less.
   await machines.each((link) => link.keepJob({ ...job, soaked }).catch(() => {}));
 }
 

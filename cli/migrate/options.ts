@@ -61,7 +61,7 @@ export function requireSiteOptions(options: MigrateOptions): void {
   requireOneEach(options);
 }
 
-/** By name, and under "" for all machines. */
+/** Parses values of the form `<name>=<value>`. A value for all machines has the key "". */
 function byName(values: readonly string[] = []): Map<string, string> {
   const parts = values.map((text) => /^(?:([\w.-]+)=)?(.*)$/s.exec(text) ?? []);
   return new Map(parts.map(([, name = '', value = '']) => [name, value]));
@@ -89,7 +89,7 @@ export function requireOwnUrls(urls: readonly string[]): void {
   );
 }
 
-/** @param names the member's, and its SSH host */
+/** @param names the member's name and its SSH host */
 export function overridesOf(options: PerMachine, ...names: string[]): Overrides {
   const chosen = overrideNames.flatMap((option) => {
     const values = byName(options[option]);
@@ -99,7 +99,7 @@ export function overridesOf(options: PerMachine, ...names: string[]): Overrides 
   return Object.fromEntries(chosen);
 }
 
-/** @throws `usage.invalid` if an option is for a machine that is not among these */
+/** @throws `usage.invalid` if an option is for a machine that is not in `names` */
 export function requireKnownNames(options: PerMachine, names: readonly string[]): void {
   const given = [...overrideNames, 'ssh' as const].flatMap((it) => [...byName(options[it]).keys()]);
   const unknown = given.find((name) => name !== '' && !names.includes(name));
@@ -137,7 +137,10 @@ export function sshHostOf(destination: Destination): string {
   return partsOf(destination ?? '').host;
 }
 
-/** Unless `--ssh` names the machine, it has the user and the port of the first one. */
+/**
+ * Returns a machine's SSH destination. Unless `--ssh` names the machine, it gets the user and the
+ * port of the first machine.
+ */
 export function destinationOf(options: PerMachine, name: string, address: string): Destination {
   const first = firstDestination(options);
   if (first === null) return null;
@@ -160,7 +163,7 @@ export function destinationsOf(
   );
 }
 
-/** The SSH host of each machine, after what `--ssh` says of it. */
+/** The SSH host of each machine, with `--ssh` applied. */
 export function sshHostsOf(
   options: PerMachine,
   addresses: Readonly<Record<string, string>>,
@@ -170,7 +173,7 @@ export function sshHostsOf(
   );
 }
 
-/** Such as `vault --to wal`; only its beginning if the options do not say more. */
+/** Formats the goal, such as `vault --to wal`. Parts that the options do not give are omitted. */
 export function goalOf({ program, to, compact }: MigrateOptions): string {
   const words = [program ?? '--inventory', to && `--to ${to}`, compact && '--compact'];
   return words.filter(Boolean).join(' ');

@@ -62,7 +62,7 @@ async function findServer(options: MigrateOptions, say: Log): Promise<void> {
 
 /**
  * Temporal's embedded server has neither authentication nor Unix sockets, so only a namespace can
- * close its ports. `--yes` confirms a plan, and does not answer this.
+ * close its ports. `--yes` confirms a plan, but does not answer this question.
  */
 async function requirePrivacy({ trustLocalUsers }: MigrateOptions): Promise<void> {
   const exposure = trustLocalUsers === true ? null : await whyNoPrivateNetwork();
@@ -74,7 +74,9 @@ Do you trust every account and program on this machine?`;
   if (!process.stdin.isTTY || (await ask(question, 'trust', 'cancel')) !== 'trust') throw error;
 }
 
-/** No step runs before `admitAgents`. Call {@link requireTemporal} first. */
+/**
+ * Starts the control plane. No step runs before `admitAgents`. Call {@link requireTemporal} first.
+ */
 export async function startControlPlane(
   machines: Machines,
   directory: string,
@@ -113,7 +115,7 @@ export async function startControlPlane(
     throw error;
   });
   const client = await connectClient(dev);
-  // A finalize takes seconds, so it spares the time to load and start the API.
+  // A finalize takes only seconds, so it skips loading and starting the API.
   const pages = finalize === true ? null : await import('./own-page.ts');
   const page = await pages?.servePage(dev, control, join(directory, 'log'));
   return {
@@ -137,7 +139,10 @@ export async function startControlPlane(
   };
 }
 
-/** Each private key is made where it is used, and never leaves that machine. */
+/**
+ * Creates and enrolls the keys. Each private key is made where it is used, and never leaves that
+ * machine.
+ */
 async function enroll(machines: Machines, keyDir: string): Promise<void> {
   if (!existsSync(signingKeyFile(keyDir))) await createSigningKey(keyDir);
   const own = publicKeyOf(await readSigningKey(keyDir));
@@ -154,8 +159,8 @@ async function enroll(machines: Machines, keyDir: string): Promise<void> {
 }
 
 /**
- * A free port, or that of the server which a killed command of an earlier release has left. `dev`
- * then ends that server.
+ * Returns a free port, or the port of a server that a killed command of an earlier release has left
+ * running. `dev` then ends that server.
  */
 async function serverPort(directory: string): Promise<number> {
   const file = join(directory, 'port');
@@ -166,7 +171,10 @@ async function serverPort(directory: string): Promise<number> {
   return port;
 }
 
-/** Two control planes would take each other's tasks, without each other's keys and audit log. */
+/**
+ * Refuses a namespace that another control plane uses. Two control planes would take each other's
+ * tasks, without each other's keys and audit log.
+ */
 async function requireOwnNamespace(): Promise<void> {
   const { workflowService, connection, options } = await connectClient();
   const { namespace } = options;

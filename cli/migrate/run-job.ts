@@ -67,7 +67,7 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
   const job = isContinued ? await continuedJob(command, found) : await proposedJob(command, found);
   const directory = runDirectory(options, job.runId);
   const isConfirmed = (): boolean => [...machines.links.values()].some((link) => link.job !== null);
-  // Ctrl-C at the question leaves nothing behind either.
+  // Ctrl-C at the confirmation prompt must not leave the directory behind either.
   const removeUnused = (): void => {
     if (!isConfirmed()) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   };
@@ -140,7 +140,7 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   // A machine may have been disconnected when the rollback was noted.
   const wasRollingBack = jobs.some((it) => it?.isRollingBack);
   if (options.rollback !== true && !wasRollingBack) requireSameGate(found, options);
-  // Only a decision about single servers needs the records of all.
+  // Only a decision about single servers needs the records of all servers.
   const records =
     options.finalize === true || options.skip !== undefined
       ? await machines.records(found.rollout)
@@ -168,7 +168,10 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   return { ...job, skipped };
 }
 
-/** The machines keep no command, because one of them could then run any other on this machine. */
+/**
+ * Checks that `--gate` is given exactly if the migration began with a gate. The machines do not
+ * store the gate's command, because any of them could then make this machine run another command.
+ */
 function requireSameGate({ hasGate = false }: Job, { gate }: MigrateOptions): void {
   if (hasGate && gate === undefined)
     throw usage('the migration began with a gate: give --gate again, or "--gate true" to pass it');
@@ -304,7 +307,7 @@ function outcomeOf(
 ): Outcome {
   if (question !== null) return question === 'soaked' ? question : 'stuck';
   const finalized = records.filter(({ state }) => state === 'finalized').length;
-  // A member that needed no migration has no record of one.
+  // A member that needed no migration has no migration record.
   const isComplete = decision !== 'rollback' && report?.outcome === 'finalized';
   if (isComplete || finalized === records.length) return 'finalized';
   return finalized === 0 ? 'rolled-back' : 'partly';

@@ -1,6 +1,7 @@
 /**
  * The requests of `migrate` that may meet an abandon, or a rollback of one server, which its
- * operator has requested on the page. It undoes those only after a question or `--lift` (OPS-16).
+ * operator has requested on the page. `migrate` undoes such a decision only after a question or
+ * `--lift` (OPS-16).
  */
 import type { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import type { MigrationClient } from '../../client/temporal/migration-client.ts';
@@ -14,7 +15,7 @@ import type { Situation } from '../../core/situation/situation.ts';
 export interface Consent {
   /** The ids of `--lift`. */
   readonly lift?: readonly string[] | undefined;
-  /** Null without a terminal. */
+  /** Asks the operator a question. Null without a terminal. */
   readonly confirm: ((question: string) => Promise<boolean>) | null;
   readonly say: (text: string) => void;
 }

@@ -64,7 +64,7 @@ export function fleetText(report: FleetTree, options: TextOptions = {}): string 
 }
 
 /**
- * Formats the rate so far, including waits and soaks, and the time left at that rate. It predicts
+ * Formats the rate so far, including waits and soaks, and the time left at that rate. Predicts
  * nothing unless clusters are moving.
  */
 function paceLines({ counts, headline }: FleetView, startedMs: number): string[] {

@@ -1,4 +1,4 @@
-/** Says on standard error what a fleet's plan waits for, once that takes more than a moment. */
+/** Says on standard error what a fleet's plan waits for, once the wait takes more than a moment. */
 import type { PlanProgress } from '../../client/fleet-estimate.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 

@@ -58,7 +58,7 @@ export function isFrozen({ freezes = [] }: WithFreezes): boolean {
   return standingAt(freezes, Date.now()).length > 0;
 }
 
-/** The last lines of every plan; `start` is the command that it was made for. */
+/** The last lines of every plan; `start` is the command that the plan was made for. */
 export function planEndText({
   refused,
   start,

@@ -73,7 +73,10 @@ const memberColumns: readonly (keyof ReportedMember)[] = [
   'noWrites',
 ];
 
-/** Each row repeats its run, so that the files of several runs can be joined. */
+/**
+ * Formats a report as CSV. Each row repeats the run's fields, so that the files of several runs can
+ * be joined.
+ */
 export function reportCsv(report: FinalReport): string {
   const { subject, id, outcome, startedBy, approvedBy, endedMs } = report;
   const run = {

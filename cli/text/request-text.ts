@@ -12,7 +12,10 @@ import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { launcherConfig } from '../migrate/text/advice.ts';
 
-/** Added to the answer of every request to a paused run. Only its status can name the pause. */
+/**
+ * The text that is added to the answer of every request to a paused run. Only the run's status can
+ * name the pause.
+ */
 export function pausedText(name: string, kind?: 'cluster' | 'fleet'): string {
   const command = kind === undefined ? 'status' : `${kind} status`;
   return `it is paused: "quorumshift ${command} ${name}" says why, and how to continue`;
@@ -34,7 +37,10 @@ export function actionsLine(actions: readonly string[]): string {
   return `you may  ${actions.map(commandName).join(', ')}`;
 }
 
-/** The command, ready to paste. @param config the agent's configuration, if one was named */
+/**
+ * Builds the `recover` command, ready to paste.
+ * @param config the agent's configuration, if one was named
+ */
 export function recoverCommand(replica: ReplicaName, config?: string, option = ''): string {
   const program = launcherConfig() === undefined ? 'quorumshift' : migrateLauncher;
   const usual = launcherConfig() ?? defaultConfigFile;
@@ -43,7 +49,10 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
   return words.filter((word) => word !== '').join(' ');
 }
 
-/** A plain resume has not done all that its caller expects while a decision stands in its way. */
+/**
+ * Returns the exit code of a resume. A plain resume needs the operator if a decision still blocks
+ * the run, because it has not done all that its caller expects.
+ */
 export function resumeExitCode({ resumed }: Accepted, options: object): number {
   const { lift, ifInterrupted }: ResumeForm = options;
   const isPlain = lift === undefined && ifInterrupted !== true;

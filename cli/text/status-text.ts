@@ -92,7 +92,7 @@ function withoutStatus(report: MergedReport, view: ReplicaView, paths: GivenPath
   return [...lines, local, ...problemLines(machine)];
 }
 
-/** What this machine knows, and the workflow or the situation has not reported yet. */
+/** Returns this machine's notes, unless the workflow or the situation has already reported them. */
 function unsaidNotes({ replica, machine, situation }: MergedReport, view: ReplicaView): string[] {
   const isSaid = view.waiting?.code === pausedLocally || situation?.machines !== undefined;
   return isSaid ? [] : noteLines(replica, machine.notes);
@@ -133,7 +133,10 @@ function warningLines({ findings }: MigrationStatus, { outcome }: ReplicaView): 
   });
 }
 
-/** Also after the end, because the outcome does not say whether the node has come back. */
+/**
+ * Formats the warnings about a node that was not seen. They are shown even after the end, because
+ * the outcome does not say whether the node has come back.
+ */
 function unseenLines({ findings }: MigrationStatus): string[] {
   return findings.flatMap(({ check, measured }) =>
     check === sightingCheck ? `node     ${measured}` : [],

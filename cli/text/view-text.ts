@@ -19,7 +19,7 @@ const colours: Partial<Record<Tone, (text: string) => string>> = {
   done: pc.green,
 };
 
-/** Without colour. */
+/** Formats the state without colour. */
 export function stateText({ text }: Headline): string {
   return text.toLowerCase();
 }
@@ -49,7 +49,7 @@ export function momentText(iso: string): string {
   return iso.replace(/\.\d+/, '');
 }
 
-/** From where to where, and under which policy. */
+/** Formats the run's source, target and policy. */
 export function aimLines(
   view: Pick<RunView, 'from' | 'to' | 'policy' | 'bytesPerSecond' | 'outcome'>,
 ): string[] {
@@ -87,7 +87,7 @@ function gateLines({ gates = [], passedGates = [] }: RunView): string[] {
   return [...answers, ...passedGates.map((one) => `gate     ${oneLine(passText(one))}`)];
 }
 
-/** The outcome or, while it runs, what an operator can do. */
+/** Formats the outcome or, while the run is in progress, what an operator can do. */
 export function closingLines(view: RunView): string[] {
   const { outcome, actions, next, notes = [] } = view;
   const result = resultText(view);
@@ -101,7 +101,10 @@ export function closingLines(view: RunView): string[] {
   ];
 }
 
-/** Why there is no status. An ended run's outcome is known without one. */
+/**
+ * Formats the reason why there is no status. The outcome of a run that has ended is known without a
+ * status.
+ */
 export function unansweredLines(view: RunView): string[] {
   const { unanswered, outcome, waiting } = view;
   if (waiting !== null) return [...waitingLines(waiting), ...closingLines(view)];

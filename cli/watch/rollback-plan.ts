@@ -1,4 +1,4 @@
-/** Says which serving nodes a rollback will stop, before it is requested or instead of that. */
+/** Prints which serving nodes a rollback will stop, either before the request or in a dry run. */
 import pLimit from 'p-limit';
 import pTimeout from 'p-timeout';
 
@@ -24,7 +24,7 @@ interface RollbackPlan {
 
 type Kind = 'replica' | 'cluster' | 'fleet';
 
-/** A rollback may be urgent, so it waits no longer for the statuses. */
+/** How long to wait for the statuses. The time is short, because a rollback may be urgent. */
 const patienceMs = 3_000;
 const askedAtOnce = 8;
 

@@ -1,4 +1,6 @@
-/** Shows what a server or its hook has said about a failure. It goes only to the terminal. */
+/**
+ * Shows what a server or its hook has said about a failure. The output goes only to the terminal.
+ */
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { commandsNamedIn } from '../../../core/text/output-file.ts';
@@ -15,10 +17,13 @@ interface Showing {
   readonly display: Display;
 }
 
-/** A restart takes less. */
+/** A server counts as down after this time, which is longer than a restart takes. */
 const downForMs = 6_000;
 
-/** Once for each failure of a start or a command, and for a server that stays down in its soak. */
+/**
+ * Shows a unit's log once for each failed start or command, and for a server that stays down in its
+ * soak.
+ */
 export async function showUnitLogs(
   run: Showing,
   { records, report }: Servers & { readonly report: ClusterReportSeen | null },
@@ -49,13 +54,14 @@ export async function showUnitLogs(
   }
 }
 
-/** For each server whose own validator refuses its configuration. */
+/** Shows the validator's output for each server whose own validator refuses its configuration. */
 export async function showValidators(run: Showing): Promise<void> {
   for (const { member } of run.job.rollout.members) await showOutput(run, member, { period: null });
 }
 
 /**
- * For each failed hook, check or adapter command whose private file is named in `said`.
+ * Shows the output of each failed hook, check or adapter command whose private file is named in
+ * `said`.
  * @param said what the operator is shown: a plan, or the reasons of a status
  */
 export async function showCommandOutputs(

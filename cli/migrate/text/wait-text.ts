@@ -1,6 +1,7 @@
 /**
- * What a rollout waits for and what has failed, chosen by the kinds in its status. Its own texts
- * quote each error of an election, and name the commands of an installed control plane. Pure.
+ * What a rollout waits for and what has failed, chosen by the kinds in its status. The status's own
+ * texts are not used, because they quote each error of an election, and name the commands of an
+ * installed control plane. Pure.
  */
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
@@ -64,7 +65,7 @@ function healthText(refusals: readonly Refusal[]): string {
 
 /**
  * Describes the problems of the members in their soak.
- * @param unsealed as the servers report it now. A migration asks them less often
+ * @param unsealed what the servers report now, which is newer than what a migration reports
  */
 export function soakEvents(
   { status }: Pick<ClusterReportSeen, 'status'>,
