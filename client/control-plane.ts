@@ -81,7 +81,8 @@ export interface ControlPlane {
   readonly fleets: Fleets;
   readonly schedules: Schedules;
   /**
-   * The inventory that all rollouts must follow. If null, each follows the one it was built from.
+   * The inventory that all rollouts must follow. If null, each rollout follows the inventory that
+   * it was built from.
    */
   inventory(): Promise<DeclaredInventory | null>;
   /**

@@ -22,7 +22,7 @@ interface Measured {
   readonly warnings: readonly string[];
 }
 
-/** Gets the clusters that have not answered yet, whenever they change. */
+/** A callback that receives the clusters that have not answered yet, whenever that list changes. */
 export type PlanProgress = (pending: readonly string[], total: number) => void;
 
 interface FleetToPlan {
@@ -75,7 +75,10 @@ export async function planFleet(given: FleetToPlan): Promise<FleetEstimate> {
     ],
   };
 
-  /** Clusters of a wave share the window; the wave ends with the last one's soak. */
+  /**
+   * Estimates a wave's duration. Its clusters share the concurrency limit, and the wave ends with
+   * the last cluster's soak.
+   */
   function estimateMs({ from, to }: { readonly from: number; readonly to: number }): number {
     const knownMs = [...measured.values()].flatMap((one) => one.estimateMs ?? []);
     const meanMs = knownMs.reduce((sum, ms) => sum + ms, 0) / Math.max(1, knownMs.length);
@@ -87,7 +90,9 @@ export async function planFleet(given: FleetToPlan): Promise<FleetEstimate> {
   }
 }
 
-/** Clusters that share a machine take turns, because each check reads its disk and times that. */
+/**
+ * Clusters that share a machine take turns, because each check reads its disk and times the read.
+ */
 async function measureFirst(given: FleetToPlan): Promise<Map<string, Measured>> {
   const { clusters, onProgress, isConnected = async () => null } = given;
   const first = given.rollouts.slice(0, given.measure);

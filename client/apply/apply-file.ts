@@ -1,7 +1,7 @@
 /**
- * Makes the control plane match a fleet's file (OPS-26). It checks everything first. Each step then
- * is a change that a route makes too, with the same audit lines. It stores no progress, because a
- * repeat finds what is left by comparing again.
+ * Makes the control plane match a fleet's file (OPS-26). An apply checks everything first. Each
+ * step then makes a change that a route can also make, with the same audit lines. An apply stores
+ * no progress, because a repeated apply finds the remaining steps by comparing again.
  */
 import { auditedChange } from '../../control/audit/audited-change.ts';
 import { Coverage } from '../../core/migration/inventory-coverage.ts';
@@ -26,7 +26,9 @@ export interface ApplyPlan extends Planning {
   readonly freezes: readonly Freeze[];
 }
 
-/** Changes nothing. The steps may be carried out only if there are no problems. */
+/**
+ * Plans an apply, and changes nothing. The steps may be carried out only if there are no problems.
+ */
 export async function planApply(
   given: Omit<Planning, 'notes' | 'problems'>,
   file: FleetFile,
@@ -43,8 +45,8 @@ export async function planApply(
     inventory,
     freezesOf,
   });
-  // Freezes come first and go last, so a failure halfway lets nothing start that must not. Nor does
-  // it leave a renamed schedule without a successor.
+  // Freezes are created first and lifted last, so a failure halfway lets no frozen work start.
+  // Schedules are deleted after the puts, so a renamed schedule always has its successor.
   return {
     ...planning,
     inventory,

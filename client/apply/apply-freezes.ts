@@ -1,4 +1,7 @@
-/** Compares the freezes of a fleet's file with the stored ones. It changes only its own. */
+/**
+ * Compares the freezes of a fleet's file with the stored ones. An apply changes only the freezes
+ * that an apply has created.
+ */
 import { randomUUID } from 'node:crypto';
 
 import {

@@ -112,7 +112,10 @@ function fieldsOf({ labels, members }: DeclaredCluster): object {
   return { labels, order: entries.map(([member]) => member), members: Object.fromEntries(entries) };
 }
 
-/** The file was checked alone. A cluster that was renamed in it still has its old name too. */
+/**
+ * Checks that the file's clusters share no path with the other stored clusters. The file was
+ * validated alone, and a cluster that it renames is still stored under its old name.
+ */
 function checkPlaces(
   { problems }: Planning,
   others: readonly DeclaredCluster[],
@@ -131,7 +134,10 @@ function checkPlaces(
   }
 }
 
-/** Nobody watches an apply, so it takes no cluster out of a freeze that a person has made. */
+/**
+ * Refuses to take a cluster out of a freeze that a person has created, because nobody watches an
+ * apply.
+ */
 async function checkFreezes(
   { editor: { store }, notes, problems }: Planning,
   { clusters: before }: DeclaredInventory,

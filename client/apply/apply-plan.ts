@@ -16,7 +16,7 @@ export interface FleetFile {
 }
 
 export interface ApplyProblem {
-  /** The keys that lead to its line. */
+  /** The keys that lead to the problem's line in the file. */
   readonly path: readonly string[];
   readonly message: string;
 }
@@ -37,7 +37,7 @@ export interface Planning {
   readonly problems: ApplyProblem[];
 }
 
-/** Notes a refusal as a problem of the file. An outage is none, and is thrown again. */
+/** Notes a refusal as a problem of the file. An outage is not a refusal, and is thrown again. */
 export function noteRefusal({ problems }: Planning, path: readonly string[], error: unknown): void {
   if (!(error instanceof QuorumshiftError) || error.definition.httpStatus >= 500) throw error;
   const { subject, reason = error.message } = error.details;

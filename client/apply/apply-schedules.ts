@@ -1,4 +1,6 @@
-/** Compares the schedules of a fleet's file with those in Temporal. It resumes none. */
+/**
+ * Compares the schedules of a fleet's file with those in Temporal. An apply resumes no schedule.
+ */
 import type { Finding } from '../../activities/contract.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import {
@@ -74,7 +76,10 @@ export async function planSchedules(
   return { deletions: pruned.map((name) => deletionOf(editor, name)), puts };
 }
 
-/** A new name must not end a pause. A successor has the same fleet, or one of the clusters. */
+/**
+ * Checks that renaming a paused schedule does not end its pause. A new schedule counts as the
+ * successor if it has the same fleet, or shares a cluster.
+ */
 async function checkSuccessors(
   { editor, problems }: Planning,
   { schedule, fleet, snapshot, paused, note }: FleetSchedule,
@@ -170,7 +175,8 @@ async function planSchedule(
 }
 
 /**
- * Asks the queries of the schedule's gates about its first cluster. The daily check asks about all.
+ * Asks the queries of the schedule's gates about its first cluster. The daily check asks about all
+ * clusters.
  * @throws `rollout.invalid` if the control plane does not define a gate
  */
 async function gateNotes(
@@ -218,7 +224,9 @@ function deletionOf(editor: Editor, name: string): ApplyStep {
   };
 }
 
-/** If this fails, the store worker makes the copy a little later. */
+/**
+ * Copies a schedule into the store. If that fails, the store worker makes the copy a little later.
+ */
 function keepCopy(editor: Editor, schedule: string): Promise<unknown> {
   return copySchedule(editor, schedule).catch(() => {});
 }

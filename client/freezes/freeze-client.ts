@@ -32,7 +32,10 @@ import type {
 export interface FreezeClientOptions {
   /** The store must exist. Each call opens and closes it. */
   readonly store: StoreLocation;
-  /** With it, the answer to `create` names the stopped nodes and the outdated control workers. */
+  /**
+   * If a client is given, the answer to `create` names the stopped nodes and the outdated control
+   * workers.
+   */
   readonly client?: Client | undefined;
   /** The author, which nobody verifies. Defaults to `<user>@<machine>`. */
   readonly identity?: string;

@@ -1,4 +1,7 @@
-/** Finds out what a new freeze means now. The freeze stands whatever is found (OPS-21). */
+/**
+ * Finds out how a new freeze affects the runs in progress. The freeze stands regardless of the
+ * result (OPS-21).
+ */
 import type { Client } from '@temporalio/client';
 import pLimit from 'p-limit';
 import pTimeout from 'p-timeout';
@@ -29,7 +32,8 @@ const unanswered = {
 
 /**
  * @param client null if Temporal does not answer
- * @param id of the freeze that the request would create; it may have found another by its name
+ * @param id the id of the freeze that the request would create. The request may instead have found
+ *   another freeze with the same name
  */
 export async function freezeEffect(
   store: ControlStore,
@@ -47,7 +51,7 @@ export async function freezeEffect(
   return { freeze, ...effect, ...(found ?? unanswered) };
 }
 
-/** Null if a run that may have stopped a node does not answer. */
+/** Lists the stopped nodes. Null if a run that may have stopped a node does not answer. */
 async function downNodes(
   store: ControlStore,
   client: Client,

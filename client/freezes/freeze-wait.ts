@@ -9,7 +9,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { freezeTakesEffectMs, type Freeze } from '../../core/migration/freezes.ts';
 import type { FreezeWait } from '../../schemas/http/freeze.ts';
 
-/** A freeze has its `createdMs` from its check, and is stored within this time. */
+/** A freeze gets its `createdMs` when it is checked, and is stored within this time. */
 const storedWithinMs = 60_000;
 
 const temporalMs = 2_000;
@@ -19,10 +19,11 @@ const query = `ExecutionStatus = 'Running' AND WorkflowType IN ('migrateCluster'
 type IsCovered = (cluster: string) => boolean;
 
 /**
- * When the last of these stored freezes takes effect. One that begins later than any permission
- * lasts needs no wait.
+ * Returns when the last of these stored freezes takes effect. A freeze that begins after all
+ * permissions have expired needs no wait.
  * @param client null if Temporal does not answer
- * @param isNew tells the freezes that the caller has just stored from those that it has found
+ * @param isNew true for a freeze that the caller has just stored, false for one that already
+ *   existed
  */
 export async function freezeWait(
   { store, client }: { readonly store: ControlStore; readonly client: Client | null },
@@ -72,10 +73,13 @@ async function openRuns(store: ControlStore, isCovered: IsCovered): Promise<RunP
   return covered;
 }
 
-/** The store lacks a run that has just begun, or that is newer than a restored backup. */
+/**
+ * Asks Temporal whether a covered run is in progress. The store lacks a run that has just begun, or
+ * that is newer than a restored backup.
+ */
 async function isRunning(client: Client, isCovered: IsCovered): Promise<boolean> {
   for await (const { workflowId } of lenientClient(client).workflow.list({ query })) {
-    // The list lags.
+    // Temporal's list lags, so describe the run to get its current state.
     const run = isCovered(nameIn(workflowId)) ? await describeWorkflow(client, workflowId) : null;
     if (run?.status.name === 'RUNNING') return true;
   }

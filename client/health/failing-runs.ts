@@ -10,10 +10,15 @@ import { failingTask } from '../temporal/failing-task.ts';
 const types = ['migrateFleet', 'migrateCluster', 'migrateReplica', 'groupLease'];
 const query = `ExecutionStatus = 'Running' AND WorkflowType IN (${types.map((one) => `'${one}'`).join(', ')})`;
 
-/** Each workflow costs a call, so those of a larger fleet take turns. */
+/**
+ * How many workflows one round examines. Each costs a call, so a larger fleet takes several rounds.
+ */
 const mostInRound = 1_000;
 
-/** Notifies in the second round that finds a run, because a rolling upgrade takes a moment. */
+/**
+ * Watches for failing runs. It notifies only in the second round that finds a run, because a
+ * rolling upgrade takes a moment.
+ */
 export class FailingRunWatch {
   #waiting: string[] = [];
   /** The run that was failing, by its workflow id. */
@@ -40,7 +45,7 @@ export class FailingRunWatch {
           .catch(() => {});
       if (before !== runId) continue;
       await store.notices.put({
-        // Later rounds and other workers arrive at the same id, which is sent once.
+        // Later rounds and other workers compute the same id, so the notification is sent once.
         id: `${id}/${runId}/failing/${needsRelease ?? (isSlow ? 'slow' : 'replace')}`,
         kind: 'failed',
         subject: id,

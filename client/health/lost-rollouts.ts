@@ -10,7 +10,10 @@ import { findInterrupted, type InterruptedRun } from '../resume/find-interrupted
 import { readSituation } from '../resume/read-situation.ts';
 import type { RunSources } from '../resume/run-sources.ts';
 
-/** A fleet stands for its clusters, of which it may have thousands. */
+/**
+ * Lists the interrupted rollouts. A fleet is listed in place of its clusters, of which it may have
+ * thousands.
+ */
 export async function lostRollouts(
   sources: RunSources,
   store: ControlStore,
@@ -23,7 +26,10 @@ export async function lostRollouts(
   );
 }
 
-/** A member's migration is its rollout's to continue and to report. */
+/**
+ * Lists the interrupted single migrations. A member's migration is omitted, because its rollout
+ * continues and reports it.
+ */
 async function lostMigrations(sources: RunSources, store: ControlStore): Promise<InterruptedRun[]> {
   const open = await unendedRuns(store, await store.audit.unendedMigrations());
   const subjects = open.flatMap(({ subject, isAbandoned }) => (isAbandoned ? [] : subject));
@@ -42,10 +48,13 @@ async function interruptedAmong(
   return lost;
 }
 
-/** `watched`: it was notified, and a rescue of one of its nodes may still fail. */
+/** `watched`: the run's notification was sent, and a rescue of one of its nodes may still fail. */
 type Seen = 'found' | 'watched' | 'settled';
 
-/** Notifies in the second round that finds a run, because a restart by hand takes a moment. */
+/**
+ * Watches for lost runs. It notifies only in the second round that finds a run, because a restart
+ * by hand takes a moment.
+ */
 export class LostRolloutWatch {
   #seen = new Map<string, Seen>();
 
@@ -56,13 +65,13 @@ export class LostRolloutWatch {
       ...(await lostMigrations(sources, store)),
     ];
     for (const run of lost) {
-      // Other workers, and this one after a restart, arrive at the same id.
+      // Other workers, and this worker after a restart, compute the same id.
       const id = `${run.workflowId}/${run.id}/interrupted/${run.startedMs ?? 0}`;
       const before = this.#seen.get(id);
       seen.set(id, before ?? 'found');
       if (before === undefined || before === 'settled') continue;
       const situation = await readSituation(sources, run);
-      // A failed rescue is news too, and so is the end of its repetition (AVAIL-6).
+      // A failed rescue gets a notification too, and so does the end of its retries (AVAIL-6).
       const failures = (situation.machines ?? []).flatMap(({ subject, failedRescue }) =>
         failedRescue ? [[subject, failedRescue] as const] : [],
       );

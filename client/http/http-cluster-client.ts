@@ -82,7 +82,10 @@ export class HttpClusterClient extends Steering {
     return this.#runs.result(clusterSubject(run), options);
   }
 
-  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  /**
+   * Reads the report of the given run, or else of the last run that has ended.
+   * @throws `report.not-found`
+   */
   report(run: ClusterRun, options?: CallOptions): Promise<FinalReport> {
     return this.#runs.report(clusterSubject(run), options);
   }

@@ -31,7 +31,7 @@ const askedAtOnce = 8;
 
 interface ApplyOptions extends OperationOptions {
   readonly dryRun?: boolean;
-  /** Also deletes what an earlier apply has declared, and this one does not. */
+  /** Also deletes what an earlier apply has declared, and this file no longer declares. */
   readonly prune?: boolean;
   /** Prunes even if the file declares no schedule, or no cluster. */
   readonly allowEmpty?: boolean;

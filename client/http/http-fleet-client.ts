@@ -42,7 +42,7 @@ export class HttpFleetClient extends Steering {
     request: StartFleetRequest,
     options?: OperationOptions,
   ): Promise<StartedFleet & { readonly snapshot: string }> {
-    // The document's types describe the body with its defaults filled in.
+    // The OpenAPI document's types describe the body with its defaults filled in.
     const body = request as components['schemas']['StartFleetInput'];
     const asked = this.#api.change(
       ({ POST }, header, signal) => POST('/v1/fleets', { params: { header }, body, signal }),
@@ -65,7 +65,10 @@ export class HttpFleetClient extends Steering {
     return this.#runs.result(fleetSubject(run), options);
   }
 
-  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  /**
+   * Reads the report of the given run, or else of the last run that has ended.
+   * @throws `report.not-found`
+   */
   report(run: FleetRun, options?: CallOptions): Promise<FinalReport> {
     return this.#runs.report(fleetSubject(run), options);
   }

@@ -105,7 +105,10 @@ export class HttpMigrationClient extends Steering implements Migrations {
     return this.#runs.result(migrationSubject(run), options);
   }
 
-  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  /**
+   * Reads the report of the given run, or else of the last run that has ended.
+   * @throws `report.not-found`
+   */
   report(run: MigrationRun, options?: CallOptions): Promise<FinalReport> {
     return this.#runs.report(migrationSubject(run), options);
   }
@@ -121,7 +124,7 @@ export class HttpMigrationClient extends Steering implements Migrations {
 
 /**
  * Builds the body of a start or plan. The server sets the requester and the release itself. It also
- * fills in defaults, although the document's types describe only the completed body.
+ * fills in defaults, although the OpenAPI document's types describe only the completed body.
  */
 function bodyOf({
   standalone = null,

@@ -13,7 +13,7 @@ import type { RunReport } from '../temporal/workflow-calls.ts';
 import { idQuery, type ApiConnection, type ReadOptions } from './api-connection.ts';
 import { isRunReport } from './own-responses.ts';
 
-/** One route's type stands in for all. */
+/** The type of this route is used for the routes of all kinds of run. */
 const anyRoute = '/v1/fleets/{fleet}';
 
 export type RunRoute =
@@ -42,7 +42,7 @@ export class HttpRuns<Report extends AnyReport, Result> {
     return report as Report;
   }
 
-  /** The API ends a stream at an interruption, so another is opened to wait for the resume. */
+  /** The API ends a stream at an interruption, so a new stream is opened to wait for the resume. */
   async *watch(
     given: RunSubject,
     { waitForResume = false, ...options }: ReadOptions & ResultOptions = {},

@@ -40,8 +40,8 @@ export class HttpScheduleClient {
 
   /**
    * Creates the schedule, or replaces all its settings but an absent `paused` and `note`. With
-   * `dryRun`, it only returns the plan, which has the differences if the schedule exists.
-   * @throws `schedule.changed` if a revision is given, and the schedule has another
+   * `dryRun`, the call only returns the plan, which has the differences if the schedule exists.
+   * @throws `schedule.changed` if a revision is given, and the schedule has another revision
    */
   async put(
     request: CreateScheduleRequest & { readonly revision?: string },
@@ -144,7 +144,7 @@ export class HttpScheduleClient {
 
   /**
    * Changes the given settings of a schedule.
-   * @throws `schedule.changed` if a revision is given, and the schedule has another
+   * @throws `schedule.changed` if a revision is given, and the schedule has another revision
    */
   async update(
     schedule: string,

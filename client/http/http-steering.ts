@@ -11,7 +11,9 @@ export type SteeringClass<Requests extends SteeringRequests, Run> = new (
   api: object,
 ) => SteeringMethods<Requests, Run>;
 
-/** One request's type stands in for all, because the routes are made from the same table. */
+/**
+ * The type of one route is used for all requests, because the routes are made from the same table.
+ */
 type AnyRoute = '/v1/clusters/{cluster}/pause';
 
 /** @returns the base class of a client, with a method for each request */
