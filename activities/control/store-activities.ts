@@ -2,13 +2,13 @@
 import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 
-import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
+import { lossAction, refillAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { writeReport } from '../../control/reports/write-report.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { scheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
-import { convertDecisions, keepHold, storeDecisions } from '../../control/runs/stored-decisions.ts';
+import { convertDecisions, keepHold, keepRun } from '../../control/runs/stored-decisions.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
@@ -25,7 +25,7 @@ export interface StoreContext {
   readonly notifies: boolean;
 }
 
-/** Earlier releases have read their decisions back from these lines. */
+/** The audit actions from whose lines earlier releases read their decisions back. */
 const decidingActions: readonly string[] = ['start', 'pause', 'stop', 'resume', 'abandon'];
 
 export function createStoreActivities(context: StoreContext): StoreActivities {
@@ -36,8 +36,9 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     readClusterRollout: asActivity((request) => snapshots.cluster(request)),
     readMembership: asActivity(membershipReader(store)),
     audit: asActivity(async ({ ending, ...entry }) => {
-      // Anyone who can write to the namespace can call this, and those lines explain missing ones.
-      if ([restoreAction, lossAction].includes(entry.action)) {
+      // Anyone who can write to the namespace can call this activity. Refuse the lines of a restore
+      // or a loss, because they would explain away missing lines.
+      if ([restoreAction, lossAction, refillAction].includes(entry.action)) {
         throw fail('request.invalid', { reason: `only a restore writes "${entry.action}"` });
       }
       if (decidingActions.includes(entry.action)) await convertDecisions(store, entry.subject);
@@ -66,10 +67,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     describeRuns: asActivity((request) => describeRuns(context, request)),
     fleetResult: asActivity((request) => fleetResult(client, request)),
     recallRun: asActivity((request) => recallRun(store, request)),
-    keepRun: asActivity(async ({ decisions, ...run }) => {
-      await storeDecisions(store, run, decisions);
-      await store.runs.put(run);
-    }),
+    keepRun: asActivity((request) => keepRun(store, request)),
     keepHold: asActivity((request) => keepHold(store, request)),
     openRollouts: () => asActivity(() => openRollouts(store))(null),
   };
@@ -90,7 +88,10 @@ async function wasTouched(
   return requests.some(({ id, seq }) => seq < start && id.startsWith(`${subject}/${rolloutId}/`));
 }
 
-/** Two schedules of a fleet may be due in the same second, and agents parse the id as a time. */
+/**
+ * Returns the first unused rollout id from `rolloutId` on. Two schedules of a fleet may be due in
+ * the same second, and agents parse the id as a time.
+ */
 async function freeRolloutId(
   { rollouts }: ControlStore,
   { fleet, rolloutId }: { readonly fleet: string; readonly rolloutId: string },
@@ -115,7 +116,7 @@ async function describeSchedule(client: Client, schedule: string): Promise<Sched
       (): Promise<ScheduleDescription> => client.schedule.getHandle(schedule).describe(),
     );
     const [next] = info.nextActionTimes;
-    // Temporal does not mark them, but only a trigger's time has a fraction of a second.
+    // Temporal does not mark triggered runs, but only their times have a fraction of a second.
     const triggeredAtMs = Object.fromEntries(
       (raw.info?.recentActions ?? []).flatMap(({ scheduleTime: at, startWorkflowResult: run }) =>
         at?.nanos && run?.workflowId

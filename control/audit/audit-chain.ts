@@ -45,6 +45,9 @@ export const restoreAction = 'store.restore';
 /** The action of a line that says how far the log had reached before a restore. */
 export const lossAction = 'store.loss';
 
+/** The action of the line after which a restored store has what Temporal's workflows know. */
+export const refillAction = 'store.refill';
+
 /** The head of an empty chain. */
 export const emptyHead: AuditHead = { seq: 0, hash: '0'.repeat(64) };
 

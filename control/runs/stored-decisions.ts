@@ -4,11 +4,11 @@
  * then they are read where they are, because a command that only reads converts nothing (OPS-23).
  */
 import type { Decision, Hold } from '../../core/decisions/decision.ts';
-import { holdsOf, isAbove, merged, standingFor } from '../../core/decisions/ledger.ts';
+import { holdsOf, isAbove, merged, standingFor, type Ledger } from '../../core/decisions/ledger.ts';
 import { clusterWorkflowId, runIdOf } from '../../core/ids.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { earlierDecisions } from './earlier-decisions.ts';
-import type { RunName } from './kept-run-table.ts';
+import type { KeptVersion, RunName } from './kept-run-table.ts';
 
 export interface KeepRequest extends RunName {
   readonly hold: Hold;
@@ -17,6 +17,11 @@ export interface KeepRequest extends RunName {
 export interface KeepAnswer {
   /** Null if the hold has been lifted already. */
   readonly hold: Hold | null;
+}
+
+/** What a workflow stores whenever its run has changed. */
+export interface RunWrite extends KeptVersion {
+  readonly decisions: Ledger;
 }
 
 /** The fleet or cluster together with which a run's earlier decisions are converted. */
@@ -65,6 +70,11 @@ export async function storeDecisions(
   const runId = runIdOf(run);
   if (decisions.length > 0)
     await store.decisions.add(decisions.map((decision) => ({ runId, decision })));
+}
+
+export async function keepRun(store: ControlStore, { decisions, ...run }: RunWrite): Promise<void> {
+  await storeDecisions(store, run, decisions);
+  await store.runs.put(run);
 }
 
 /** Durably queues a hold that no workflow has taken, once for each request. */

@@ -20,6 +20,7 @@ import { runWorker } from '../temporal/worker-connection.ts';
 import { FrozenRuns } from './frozen-runs.ts';
 import { notifyOfStranded, showStore } from './handover/earlier-store.ts';
 import { keepSchedules } from './keep-schedules.ts';
+import { StoreRefill, temporalSource } from './refill-store.ts';
 
 /** Most wait for the disk, one after the other; some call the server. */
 const concurrentActivities = 32;
@@ -57,14 +58,18 @@ export async function createStoreWorker(options: {
     await client.connection.close();
     await store.close();
   };
+  const stopped = new AbortController();
+  const { signal } = stopped;
   const frozen = new FrozenRuns();
+  const refill = new StoreRefill(store, temporalSource(client, signal));
+  const ofStore = createStoreActivities({ store, client, notifies: notify !== null });
   try {
     const worker = await createWorker({
       connection,
       namespace,
       taskQueue: options.taskQueue ?? storeTaskQueue,
       activities: {
-        ...frozen.noting(createStoreActivities({ store, client, notifies: notify !== null })),
+        ...frozen.noting(refill.guarding(ofStore)),
         ...createGateActivities(store, new GateKeeper(config)),
       },
       activityTaskPollerBehavior: pollers,
@@ -77,8 +82,6 @@ export async function createStoreWorker(options: {
     return {
       run: async () => {
         sender?.start();
-        const stopped = new AbortController();
-        const { signal } = stopped;
         const keeping = keepSchedules({
           client,
           store,
@@ -90,11 +93,12 @@ export async function createStoreWorker(options: {
         const showing = options.taskQueue === undefined && showStore(client, signal);
         const notifying = notify !== null && notifyOfStranded(client, store, signal);
         const waking = frozen.keepWaking(client, store, signal);
+        const refilling = refill.keepRefilling(log, signal);
         try {
           await runWorker(worker);
         } finally {
           stopped.abort();
-          await Promise.all([sender?.stop(), keeping, showing, notifying, waking]);
+          await Promise.all([sender?.stop(), keeping, showing, notifying, waking, refilling]);
           await close();
         }
       },

@@ -1,11 +1,20 @@
 /**
  * How a run outlives its workflow (OPS-16). A new workflow first reads what the control store has
  * for its id, and then keeps the store informed of its own decisions. Until both have happened
- * once, a rollout writes no audit line, so nothing moves forward and no resume takes effect.
+ * once, a rollout writes no audit line, so nothing moves forward and no resume takes effect. A
+ * restored store fetches the last write again, by a query (worker/control/refill-store.ts).
  */
-import { CancellationScope, condition, sleep, workflowInfo } from '@temporalio/workflow';
+import {
+  CancellationScope,
+  condition,
+  defineQuery,
+  setHandler,
+  sleep,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import type { Ledger } from '../../core/decisions/ledger.ts';
+import { storedRunQuery } from '../../core/temporal/stored-run-query.ts';
 import type { InFlight } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { LogState } from './audit-log.ts';
@@ -80,6 +89,15 @@ export function wasRequested(
  */
 export function keepStored(state: Stored, stored: () => StoredRun | undefined): () => boolean {
   const present = () => (state.storing.stage === 'reading' ? undefined : stored());
+  const writeOf = (given: StoredRun) => ({
+    subject: workflowInfo().workflowId,
+    version: state.storing.version,
+    ...given,
+  });
+  setHandler(defineQuery(storedRunQuery), () => {
+    const given = present();
+    return given === undefined ? null : writeOf(given);
+  });
   let isSent = (): boolean => true;
   // A cancelled rollout still stores what it decides.
   void CancellationScope.nonCancellable(async () => {
@@ -89,7 +107,7 @@ export function keepStored(state: Stored, stored: () => StoredRun | undefined): 
         const [{ storing }, given] = [state, present()];
         if (given === undefined) return;
         storing.version = Math.max(storing.version + 1, Date.now());
-        const request = { subject: workflowInfo().workflowId, version: storing.version, ...given };
+        const request = writeOf(given);
         const hasPassed = () =>
           storeCalls()
             .keepRun(request)
