@@ -53,7 +53,7 @@ function shell(script: string, options: Partial<HookRun> = {}): HookRun {
   };
 }
 
-/** Waits for the marker file and gives its text. */
+/** Waits for the marker file and returns its text. */
 function marker(name: string): Promise<string> {
   return vi.waitFor(
     async () => {
@@ -86,8 +86,8 @@ function printed(stream = 'stdout'): Promise<string> {
   return readFile(`${ledgerPath}.${stream}`, 'utf8');
 }
 
-describe('a hook', () => {
-  it('runs with its arguments and variables, and keeps its output in private files [OPS-7]', async () => {
+describe('the hook runner', () => {
+  it('a hook gets its arguments and variables, and writes its output to private files [OPS-7]', async () => {
     const run = shell('echo "$1 $GIVEN"; echo warning >&2', { env: { GIVEN: 'value' } });
     await writeFile(`${ledgerPath}.stderr`, '', { mode: 0o644 });
     const result = await runHook({ ...run, args: [...run.args, 'sh', 'two words'] });
@@ -102,7 +102,7 @@ describe('a hook', () => {
     ['set -x; token=secret; echo why >&2; exit 3', /exit code 3: why$/],
     ['echo secret; echo why >&2; exit 3', /exit code 3: why$/],
   ])(
-    'or another command that runs %j and fails may show only its standard error [OPS-7]',
+    'when a hook or operator command fails with %j, the error shows only its stderr [OPS-7]',
     async (script, end) => {
       await expect(runHook(shell(script))).rejects.toThrow(end);
       const command = { exec: ['sh', '-c', script], timeoutMs: 60_000, maxOutputBytes: 100 };
@@ -110,7 +110,7 @@ describe('a hook', () => {
     },
   );
 
-  it('that fails keeps its output in a private file, which outlasts the next hook [OPS-7]', async () => {
+  it('a failed hook’s output is kept in a private file that the next hook leaves intact [OPS-7]', async () => {
     const failing = shell('set -x; token=secret; echo why; exit 3', { output: terms(false) });
     const error: unknown = await runHook(failing).catch((thrown: unknown) => thrown);
     await runHook(shell('true'));
@@ -123,16 +123,16 @@ describe('a hook', () => {
     expect((await stat(file)).mode & 0o777).toBe(0o600);
   });
 
-  it('that fails shows no output even if its file cannot be written [OPS-7]', async () => {
+  it('a failed hook’s hidden output stays out of the error even if it cannot be saved [OPS-7]', async () => {
     await writeFile(join(directory, 'output'), '');
     await expect(
       runHook(shell('echo secret >&2; exit 3', { output: terms(false) })),
     ).rejects.toThrow(/exit code 3; its output could not be kept (?!.*secret)/);
   });
 
-  it('that prints without end keeps only the end of its output, which its failure reports', async () => {
+  it('when a hook prints 36 MB and fails, only the last 64 KiB of each stream are kept', async () => {
     const noise = 'yes 12345678 | head -c 36000000';
-    // What is printed in the very moment of a cut may be lost: its last words come a while later.
+    // Output written during a truncation may be lost, so the hook waits before its last lines.
     const words = 'sleep 1; echo last line; echo why >&2; exit 3';
     const failing = shell(`${noise}; ${noise} >&2; ${words}`);
     await expect(runHook(failing)).rejects.toThrow(/exit code 3: .*345.*why$/s);
@@ -144,7 +144,7 @@ describe('a hook', () => {
     expect(kept[1]?.endsWith('why\n')).toBe(true);
   });
 
-  it('has its output file truncated while it still runs', async () => {
+  it('when a hook prints 40 MB, its output file is truncated while the hook still runs', async () => {
     const running = runHook(
       shell(`yes 12345678 | head -c 40000000; echo > ${directory}/printed; sleep 60`, {
         timeoutMs: 30_000,
@@ -159,7 +159,7 @@ describe('a hook', () => {
     await expect(ended).resolves.toHaveProperty('code', 'hook.failed');
   });
 
-  it("does not see the agent's own variables", async () => {
+  it('a hook does not inherit the agent’s own environment variables', async () => {
     vi.stubEnv('TEMPORAL_API_KEY', 'hunter2');
     await runHook(shell('env'));
     expect(await printed()).not.toContain('hunter2');
@@ -170,7 +170,7 @@ describe('a hook', () => {
   it.each([
     ['exit code 3: no such unit', shell('echo no such unit >&2; exit 3')],
     ['ended by SIGKILL', shell('kill -9 $$')],
-  ])('that exits abnormally fails with "%s"', async (actual, run) => {
+  ])('a hook that exits abnormally fails with "%s"', async (actual, run) => {
     const message = `The stop hook of c1/m1 failed: ${actual}`;
     await expect(runHook({ ...run, ledgerPath })).rejects.toMatchObject({
       code: 'hook.failed',
@@ -178,12 +178,12 @@ describe('a hook', () => {
     });
   });
 
-  it('that does not exist fails', async () => {
+  it('a hook whose command does not exist fails with exit code 127', async () => {
     const run = shell('', { command: join(directory, 'absent') });
     await expect(runHook(run)).rejects.toThrow('exit code 127');
   });
 
-  it('that takes too long is killed with every process that it started [OPS-7]', async () => {
+  it('a hook that times out is killed with every process that it started [OPS-7]', async () => {
     const stubborn = `trap '' TERM; (trap '' TERM; echo $$ > ${directory}/first; sh -c 'echo $$ > ${directory}/below; sleep 60; sleep 60') & wait; sleep 60; sleep 60`;
     await expect(runHook(shell(stubborn, { timeoutMs: 3_000 }))).rejects.toMatchObject({
       code: 'hook.failed',
@@ -194,7 +194,7 @@ describe('a hook', () => {
     await runHook(shell('true'));
   });
 
-  it('is killed when its attempt is cancelled, and the reason is thrown', async () => {
+  it('cancelling an attempt kills its hook and throws the cancellation’s reason', async () => {
     const cancel = new AbortController();
     const running = runHook(
       shell(`echo $$ > ${directory}/pid; sleep 60`, { signal: cancel.signal }),
@@ -206,7 +206,7 @@ describe('a hook', () => {
     await expect(runHook(shell('true', { signal: cancel.signal }))).rejects.toThrow('cancelled');
   });
 
-  it('that leaves a process behind ends, but the next hook waits until that process is gone [OPS-7]', async () => {
+  it('a process that a hook leaves running blocks the next hook until it is gone [OPS-7]', async () => {
     await runHook(shell(`sleep 60 & echo $! > ${directory}/pid`));
     const pid = await marker('pid');
     expect(isAlive(pid)).toBe(true);
@@ -221,7 +221,7 @@ describe('a hook', () => {
     expect([await exists('second'), await exists('third')]).toEqual([false, true]);
   });
 
-  it('that starts the node in the background blocks nothing, and keeps its output [OPS-7]', async () => {
+  it('a node that a start hook leaves running neither blocks the next hook nor writes to its output [OPS-7]', async () => {
     const node = `(while [ -d ${directory} ]; do echo node; sleep 0.01; done) &`;
     await runHook(shell(`${node} echo $! > ${directory}/pid`, { hook: 'start' }));
     expect(await waitForPreviousHook({ files, ledgerPath, timeoutMs: 0 })).toBe(true);
@@ -230,7 +230,7 @@ describe('a hook', () => {
     expect(isAlive(await marker('pid'))).toBe(true);
   });
 
-  it('that starts a process in a new session does not block the next hook', async () => {
+  it('a process that a hook starts in a new session does not block the next hook', async () => {
     await runHook(shell(`setsid sh -c 'echo $$ > ${directory}/pid; exec sleep 60' &`));
     const pid = await marker('pid');
     await waitForPreviousHook({ files, ledgerPath, timeoutMs: 10_000 });
@@ -239,7 +239,7 @@ describe('a hook', () => {
     process.kill(Number(pid), 'SIGKILL');
   });
 
-  it('never runs when it cannot be recorded [OPS-7]', async () => {
+  it('a hook does not run if writing its record to disk fails [OPS-7]', async () => {
     const failing = new CrashFileLayer();
     await makeDirectories(failing, dirname(ledgerPath));
     failing.failAt({ operation: 'sync', code: 'EIO', nth: 1 });
@@ -249,7 +249,7 @@ describe('a hook', () => {
     expect(await exists('ran')).toBe(false);
   });
 
-  it('never runs when the guard of its step refuses [OPS-5]', async () => {
+  it('a hook does not run if the guard of its step rejects the attempt [OPS-5]', async () => {
     const guard = () => Promise.reject(new Error('superseded'));
     await expect(runHook(shell(`touch ${directory}/ran`, { guard }))).rejects.toThrow('superseded');
     expect(await exists('ran')).toBe(false);
@@ -259,7 +259,7 @@ describe('a hook', () => {
     ['boot', { bootId: 'another' }],
     ['start time', { startTicks: '1' }],
   ])(
-    'that was recorded with another %s counts as gone, whichever process has its pid now',
+    'a process with a recorded hook’s pid but another %s is neither awaited nor killed',
     async (_what, other) => {
       await runHook(shell('true'));
       const ledger = JSON.parse(await readFile(ledgerPath, 'utf8'));
@@ -297,8 +297,8 @@ function moduleUrl(path: string): string {
   return new URL(`../../../${path}`, import.meta.url).href;
 }
 
-describe('an agent that is killed', () => {
-  it('after it has recorded a hook, but before it has released it, has run nothing [OPS-1] [OPS-7]', async () => {
+describe('a killed agent', () => {
+  it('if the agent dies between recording a hook and releasing it, the hook never runs [OPS-1] [OPS-7]', async () => {
     const { ended } = await inAgent(`
       const dies = { ...nodeFileLayer, syncDirectory: () => process.kill(process.pid, 'SIGKILL') };
       await shell('touch ${directory}/ran', dies);`);
@@ -308,7 +308,7 @@ describe('an agent that is killed', () => {
     expect(await exists('ran')).toBe(false);
   });
 
-  it('before it has recorded a hook has run nothing [OPS-1] [OPS-7]', async () => {
+  it('if the agent dies before it has recorded a hook, the hook never runs [OPS-1] [OPS-7]', async () => {
     const { ended } = await inAgent(`
       const dies = { ...nodeFileLayer, rename: () => process.kill(process.pid, 'SIGKILL') };
       await shell('touch ${directory}/ran', dies);`);
@@ -317,7 +317,7 @@ describe('an agent that is killed', () => {
     expect([await exists('hooks.json'), await exists('ran')]).toEqual([true, false]);
   });
 
-  it('while the hook runs leaves it running, and its successor waits for it [OPS-7]', async () => {
+  it('if the agent dies during a hook, the hook continues and the next agent waits for it [OPS-7]', async () => {
     const agent = await inAgent(
       `await shell('echo $$ > ${directory}/pid; while [ ! -e ${directory}/go ]; do echo line; sleep 0.05; done; echo end > ${directory}/end', nodeFileLayer);`,
     );

@@ -28,7 +28,7 @@ const view: RaftView = {
 
 const agent = { host: 'h1', roots: ['/data'] };
 
-/** As the agent makes it, of this configuration. */
+/** Builds the adapter from this configuration, as the agent does. */
 function adapterOf(adapter: unknown, stateDir = '/no/state'): MemberAdapter {
   const config = agentConfigSchema.parse({ ...agent, stateDir, clusters: { kv: { adapter } } });
   const made = configuredAdapters(config)({ cluster: 'kv', member: 'n1' });
@@ -42,7 +42,7 @@ async function problemOf(adapter: MemberAdapter): Promise<string> {
   return answer.message;
 }
 
-/** Bad views, and what is said of each. */
+/** Invalid member statuses, each with the error that it causes. */
 const notViews: [string, unknown, RegExp][] = [
   ['another shape', { state: 'Leader' }, /not a valid member status.*role/],
   [
@@ -57,7 +57,7 @@ const notViews: [string, unknown, RegExp][] = [
   ['nothing about a pending change', { ...view, changePending: undefined }, /changePending/],
 ];
 
-describe('an adapter that runs a command', () => {
+describe('the exec adapter', () => {
   let directory: string;
 
   beforeEach(async () => {
@@ -74,12 +74,12 @@ describe('an adapter that runs a command', () => {
     return adapterOf({ kind: 'exec', status: { exec, timeoutSeconds, showOutput: true } });
   }
 
-  test('reads the printed state with every u64 exact, and ignores other fields', async () => {
+  test('the exec adapter reads a status with exact 64-bit values, and ignores unknown fields', async () => {
     const printed = JSON.stringify({ ...view, uptime: 7 });
     expect(await status(`printf '%s' '${printed}'`).view()).toEqual(view);
   });
 
-  test.each(notViews)('says what is wrong with %s', async (_what, answer, said) => {
+  test.each(notViews)('the exec adapter rejects a status with %s', async (_what, answer, said) => {
     const adapter = status(`printf '%s' '${JSON.stringify(answer)}'`);
     expect(await problemOf(adapter)).toMatch(said);
   });
@@ -89,11 +89,11 @@ describe('an adapter that runs a command', () => {
     ['nothing', 'true', /response of 0 characters is not JSON/],
     ['a failure', 'echo why >&2; exit 3', /^\/bin\/sh: exit code 3: why$/],
     ['its end by a signal', 'kill -9 $$', /ended by SIGKILL/],
-  ])('says that it got %s', async (_what, script, said) => {
+  ])('the exec adapter reports a status command that yields %s', async (_what, script, said) => {
     expect(await problemOf(status(script))).toMatch(said);
   });
 
-  test('keeps the output of a failed command on the machine [OPS-7]', async () => {
+  test('a failed status command’s output goes to a file on the machine, not into the error [OPS-7]', async () => {
     const exec = ['/bin/sh', '-c', 'echo secret >&2; exit 3'];
     const said = await problemOf(adapterOf({ kind: 'exec', status: { exec } }, directory));
     const file = join(directory, 'output/kv/n1/status.log');
@@ -103,29 +103,29 @@ describe('an adapter that runs a command', () => {
     expect(await readFile(file, 'utf8')).toBe('secret\n');
   });
 
-  test('reports a program that does not exist', async () => {
+  test('the exec adapter reports a status command that does not exist', async () => {
     const adapter = adapterOf({ kind: 'exec', status: { exec: [join(directory, 'none')] } });
     expect(await problemOf(adapter)).toMatch(/none cannot be started: .*ENOENT/);
   });
 
-  test('kills a command that runs too long, with the processes that it started', async () => {
+  test('a status command that times out is killed with the processes that it started', async () => {
     const script = `sleep 60 & echo $! > ${directory}/pid; wait`;
     expect(await problemOf(status(script, 0.5))).toMatch(/ran longer than 0.5 s and was killed/);
     const pid = (await readFile(join(directory, 'pid'), 'utf8')).trim();
     await eventually('the child is gone', () => isGone(pid));
   });
 
-  test('kills a command whose output never ends, without filling the memory', async () => {
+  test('a status command that prints without end is killed after 256 KiB', async () => {
     expect(await problemOf(status('yes'))).toMatch(/printed more than 262144 bytes/);
   });
 
-  test('passes the cluster and the member to the command, but none of the agent’s variables', async () => {
+  test('a status command gets the cluster and member names, but not the agent’s variables', async () => {
     vi.stubEnv('AGENTS_SECRET', 'secret');
     const script = `echo "$QUORUMSHIFT_CLUSTER/$QUORUMSHIFT_MEMBER [$AGENTS_SECRET]" >&2; exit 1`;
     expect(await problemOf(status(script))).toContain('kv/n1 []');
   });
 
-  test('passes the new leader to the command that transfers the leadership', async () => {
+  test('the leadership transfer command gets the new leader verbatim in QUORUMSHIFT_TO', async () => {
     const exec = ['/bin/sh', '-c', `printf '%s' "$QUORUMSHIFT_TO" > ${directory}/to`];
     const never = { exec: ['false'] };
     const adapter = adapterOf({ kind: 'exec', status: never, transferLeadership: { exec } });
@@ -140,7 +140,7 @@ async function isGone(pid: string): Promise<boolean> {
   return text === null || text[text.lastIndexOf(')') + 2] === 'Z';
 }
 
-describe('an adapter over HTTP', () => {
+describe('the HTTP adapter', () => {
   let server: Server | null = null;
 
   afterEach(() => {
@@ -165,16 +165,16 @@ describe('an adapter over HTTP', () => {
     };
   }
 
-  test('reads the state from the field "raft", with every u64 exact', async () => {
+  test('the HTTP adapter reads the status from the field "raft", with exact 64-bit values', async () => {
     const adapter = await asking(statusOf({ id: 'n1', term: 1e300, raft: view }));
     expect(await adapter.view()).toEqual(view);
   });
 
-  test.each(notViews)('says what is wrong with %s', async (_what, raft, said) => {
+  test.each(notViews)('the HTTP adapter rejects a status with %s', async (_what, raft, said) => {
     expect(await problemOf(await asking(statusOf({ raft })))).toMatch(said);
   });
 
-  test('reports an unexpected response', async () => {
+  test('when a member responds with 503, the HTTP adapter reports the status and body', async () => {
     const adapter = await asking((_request, response) => response.writeHead(503).end('no leader'));
     expect(await problemOf(adapter)).toBe('it responded with status 503: no leader');
     await expect(adapter.transferLeadership?.('n2')).rejects.toThrow(
@@ -182,7 +182,7 @@ describe('an adapter over HTTP', () => {
     );
   });
 
-  test('follows no redirect, because another member would answer', async () => {
+  test('the HTTP adapter follows no redirect, because another member would answer', async () => {
     const adapter = await asking(({ url }, response) => {
       if (url === '/elsewhere') response.end(JSON.stringify({ raft: view }));
       else response.writeHead(307, { location: '/elsewhere' }).end();
@@ -196,11 +196,11 @@ describe('an adapter over HTTP', () => {
   test.each<[string, RequestListener]>([
     ['never answers', () => {}],
     ['begins an answer and hangs', (_request, response) => void response.write('{"raft":')],
-  ])('gives one up that %s', async (_what, answer) => {
+  ])('the HTTP adapter times out on a member that %s', async (_what, answer) => {
     expect(await problemOf(await asking(answer, 0.3))).toBe('it did not answer within 0.3 s');
   });
 
-  test('gives up on a response that never ends', async () => {
+  test('the HTTP adapter aborts a response that exceeds 256 KiB', async () => {
     const adapter = await asking((_request, response) => {
       const more = () => {
         while (response.write(Buffer.alloc(64 * 1024, 32)));
@@ -211,14 +211,14 @@ describe('an adapter over HTTP', () => {
     expect(await problemOf(adapter)).toMatch(/larger than 262144 bytes/);
   });
 
-  test('says that nobody listens', async () => {
+  test('when nothing listens on the port, the HTTP adapter reports ECONNREFUSED', async () => {
     const adapter = await asking(statusOf({}));
     server?.close();
     if (server !== null) await once(server, 'close');
     expect(await problemOf(adapter)).toMatch(/ECONNREFUSED/);
   });
 
-  test('names the member that is to lead in the query', async () => {
+  test('the HTTP adapter sends the new leader of a transfer URL-encoded in the query', async () => {
     let asked = '';
     const adapter = await asking(({ method, url }, response) => {
       asked = `${method} ${url}`;
@@ -230,13 +230,13 @@ describe('an adapter over HTTP', () => {
 });
 
 describe("the agent's configuration", () => {
-  test('without adapters is valid, and gives a replica none', () => {
+  test('an agent configuration without adapters is valid, and its replicas get no adapter', () => {
     const hooks = { stop: { exec: ['systemctl', 'stop', 'kv'] } };
     const config = agentConfigSchema.parse({ ...agent, hooks, replicas: { 'kv/n1': { hooks } } });
     expect(configuredAdapters(config)({ cluster: 'kv', member: 'n1' })).toBeNull();
   });
 
-  test("gives a replica's own adapter before its cluster's", async () => {
+  test('a replica’s own adapter takes precedence over its cluster’s adapter', async () => {
     const exec = (term: number) => {
       const printed = JSON.stringify({ ...view, term: String(term) });
       return { kind: 'exec', status: { exec: ['/bin/echo', printed] } };
@@ -266,7 +266,7 @@ describe("the agent's configuration", () => {
       'timeoutSeconds',
     ],
     ['a replica without a member', { replicas: { kv: {} } }, 'replicas'],
-  ])('with %s is refused, and says where', (_what, given, where) => {
+  ])('a configuration with %s is refused, and the error names the key', (_what, given, where) => {
     const { error } = agentConfigSchema.safeParse({ ...agent, ...given });
     expect(error?.issues.map(({ path }) => path.join('.')).join()).toContain(where);
   });

@@ -13,7 +13,7 @@ import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 const script = resolve('examples/braft/braft-member.mjs');
 const peers = ['127.0.0.1:8101:0:0', '127.0.0.1:8102:0:0', '127.0.0.1:8103:0:0'];
 
-/** As braft's NodeImpl::describe (commit ab0017f) prints a node, its mixed line ends too. */
+/** A node's page as braft's NodeImpl::describe (ab0017f) prints it, with its mixed line ends. */
 function page(port: number, node: { state: string; lines?: string[]; confIndex?: string }): string {
   const { state, lines = [], confIndex = '3' } = node;
   const other = 'peer_id: 127.0.0.1:1:7:0\r\nstate: FOLLOWER\r\nterm: 1\r\n\r\n';
@@ -114,13 +114,13 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
     changePending: false,
   };
 
-  test('read a leader off its page, every index exact', async () => {
+  test('the status page of a braft leader is parsed with exact 64-bit indexes', async () => {
     shown = page(port, { state: 'LEADER', lines: ['changing_conf: NO    stage: STAGE_NONE'] });
     const leader = `127.0.0.1:${port}:0:0`;
     expect(await adapter.view()).toEqual({ ...view, role: 'leader', leader, raftId: leader });
   });
 
-  test.runIf(isBuiltIn)('rates each peer by its own page [AVAIL-1]', async () => {
+  test.runIf(isBuiltIn)('a lagging or absent braft peer is unhealthy [AVAIL-1]', async () => {
     const ids = [0, 1, 2, 3].map((index) => `127.0.0.1:${port}:${index}:0`);
     const follower = (index: number) =>
       page(port, { state: 'FOLLOWER', lines: [`leader: ${ids[0]}`] })
@@ -133,7 +133,7 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
     expect(rated?.members.map(({ healthy }) => healthy)).toEqual([true, true, false, false]);
   });
 
-  test('read a follower, and whom it follows', async () => {
+  test('the status page of a braft follower gives its role and its leader, if any', async () => {
     const following = ['leader: 127.0.0.1:8102:0:0', 'last_msg_to_now: 42'];
     shown = page(port, { state: 'FOLLOWER', lines: following });
     const raftId = `127.0.0.1:${port}:0:0`;
@@ -148,26 +148,26 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
     ['the leader makes', { state: 'LEADER', lines: ['changing_conf: YES    stage: STAGE_JOINT'] }],
     ['lies in its log', { state: 'FOLLOWER', confIndex: '18014398509481985' }],
     ['is joint', { state: 'FOLLOWER', lines: [`old_peers: ${peers.join(' ')}`] }],
-  ])('show a change of configuration that %s as pending', async (_what, node) => {
+  ])('a configuration change that %s is reported as pending', async (_what, node) => {
     shown = page(port, node);
     expect(await adapter.view()).toMatchObject({ changePending: true });
   });
 
-  test('report a witness, and do not ask one to lead', async () => {
+  test('a braft witness is reported as such, and a leadership transfer to it is refused', async () => {
     shown = page(port, { state: 'FOLLOWER' }).replace(`:${port}:0:0`, `:${port}:0:1`);
     expect(await adapter.view()).toMatchObject({ witness: true });
     shown = page(port, { state: 'LEADER' }).replace(':8103:0:0', ':8103:0:1');
     await expect(adapter.transferLeadership?.('127.0.0.1:8103:0')).rejects.toThrow(/is a witness/);
   });
 
-  test('say what is missing on the page', async () => {
+  test('when braft’s status page lacks a line or the node, the error names what is missing', async () => {
     shown = page(port, { state: 'FOLLOWER' }).replace(/^last_committed_index.*$/m, '');
     await expect(adapter.view()).rejects.toThrow(/has no line "last_committed_index"/);
     shown = '[kv]\r\n';
     await expect(adapter.view()).rejects.toThrow(/names no node .* of group kv/);
   });
 
-  test.runIf(isBuiltIn)('ask the node itself to transfer its leadership', async () => {
+  test.runIf(isBuiltIn)('a leadership transfer is sent to braft’s CliService', async () => {
     shown = page(port, { state: 'LEADER' });
     await adapter.transferLeadership?.('127.0.0.1:8102:0');
     const leader = `127.0.0.1:${port}:0:0`;
@@ -181,7 +181,7 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
   });
 
   test.runIf(!isBuiltIn)(
-    'have braft_cli hand over, to whom the agent says, among the peers of the page',
+    'a leadership transfer runs braft_cli with the new leader and the status page’s peers',
     async () => {
       shown = page(port, { state: 'LEADER' });
       await writeFile(cli, `#!/bin/sh\necho "$@" > ${directory}/asked; exit 0\n`);

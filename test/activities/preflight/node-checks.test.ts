@@ -26,7 +26,7 @@ const input = migrationInput('m1', {
   target: families.expand('wal:///r'),
 });
 
-test('a failed check refuses the migration, and an inconclusive one does not pass [ROLL-2]', async () => {
+test('a failed hook check refuses the migration, and an inconclusive check does not count as passed [ROLL-2]', async () => {
   const { plan } = await planMachine();
   const hooks = {
     stop: checked('echo it is down >&2; exit 77'),
@@ -73,7 +73,7 @@ test.for([
   expect(await Promise.all(kept)).toEqual(row.isShown ? [] : ['its words\n']);
 });
 
-test('the checks of a rollback get the same source and target as its hooks', async () => {
+test('in a rollback, the stop check gets the target’s family and the repoint check the source’s', async () => {
   const { context } = await planMachine();
   const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY >&2; exit 1');
   const config = { ...context.config, hooks: hooksSchema.parse({ stop: hook, repoint: hook }) };
@@ -156,7 +156,7 @@ test.for([
     /warning with cleanup_dead_servers.*1m0s/,
   ],
 ] as const)(
-  'a rollout of %s to WAL passes, warns or is refused according to the server (%#) [ROLL-2]',
+  'the preflight of a %s rollout to WAL passes, warns or refuses by the server’s version and settings (%#) [ROLL-2]',
   async ([kind, answers, expected]) => {
     const { url } = await standIn(answers);
     const clusters = { [replica.cluster]: { adapter: { kind, url } } };
@@ -205,7 +205,7 @@ test.for([
   [{ allow: [] }, ['leaves-cluster'], true],
   [{ allow: [], warnsOnly: true }, [], true],
 ] as const)(
-  'with the terms %j and the policy %j, a refusal is a warning: %s [SITE-1]',
+  'with the site options %j and the allow list %j, leave_on_terminate only causes a warning: %s [SITE-1]',
   async ([site, allow, ok]) => {
     const { url } = await standIn(consul('1.21.0', leaves));
     const clusters = { [replica.cluster]: { adapter: { kind: 'consul', url } } };
@@ -218,7 +218,7 @@ test.for([
   },
 );
 
-test('a member of a shrunken group is stopped only for a rollback or with the override [SITE-5]', async () => {
+test('below bootstrap_expect servers, a member stops only for a rollback or an override [SITE-5]', async () => {
   const { url } = await standIn({ ...consul('1.21.0', { BootstrapExpect: 3 }), ...two });
   const raft = await serverPrograms.consul
     .adapter({ kind: 'consul', url, timeoutSeconds: 4 })

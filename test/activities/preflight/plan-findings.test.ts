@@ -18,7 +18,7 @@ test.runIf(mayMount()).each([
   [14, ['free inodes']],
   [200, []],
   [0, []],
-])('a file system with a limit of %i inodes is refused by %j [ROLL-2]', async (limit, checks) => {
+])('a target disk limited to %i inodes fails the checks %j [ROLL-2]', async (limit, checks) => {
   const { data, plan } = await planMachine();
   await mountNew(join(data, 'new'), ['-t', 'tmpfs', '-o', `nr_inodes=${limit}`]);
   const findings = await plan({ target: `sqlite://${data}/new/second` });
@@ -26,14 +26,14 @@ test.runIf(mayMount()).each([
 });
 
 test.runIf(mayFormat('ext4')).each(['root', 'nobody'])(
-  'a full source disk of %s is refused, and freeing the named amount is enough [SPACE-8]',
+  'a plan refuses a full source disk owned by %s, and passes once the amount that it names is freed [SPACE-8]',
   async (owner) => {
     const { data, plan } = await planMachine();
     const disk = join(data, 'old');
     mountImage(disk, 'ext4');
     await cp(`${data}/first`, `${disk}/kv`, { recursive: true });
     execFileSync('chown', ['-R', owner, disk]);
-    // It fails once it has taken every block, including those that are reserved for root.
+    // fallocate fails once it has taken every block, including those reserved for root.
     spawnSync('fallocate', ['--length=400M', `${disk}/filler`]);
     const source = families.expand(`local://${disk}/kv`);
     const findings = await plan({ source });
@@ -45,7 +45,7 @@ test.runIf(mayFormat('ext4')).each(['root', 'nobody'])(
   },
 );
 
-test('stop and start hooks without repoint pass with a warning that the plan prints', async () => {
+test('a plan with stop and start hooks but no repoint hook passes with a warning', async () => {
   const { plan } = await planMachine();
   const hook = { exec: ['/bin/true'] };
   const findings = await plan({ hooks: { stop: hook, start: hook } });
@@ -55,7 +55,7 @@ test('stop and start hooks without repoint pass with a warning that the plan pri
   expect(await plan()).toEqual([]);
 });
 
-test('a stop hook without a start hook is refused, unless that is written as "none" [SITE-19]', async () => {
+test('a plan with a stop hook but no start hook is refused, unless start is set to "none" [SITE-19]', async () => {
   const { plan, context } = await planMachine();
   const [stop, repoint] = [{ exec: ['/bin/true'] }, { exec: ['/bin/true'] }];
   const refusal = { check: 'start hook', ok: false };
@@ -71,14 +71,14 @@ test('a stop hook without a start hook is refused, unless that is written as "no
   expect(findings.at(-1)).toMatchObject(refusal);
 });
 
-describe('a local path with white space, where that directory exists too [FAM-9]', () => {
+describe('a local path with white space [FAM-9]', () => {
   const apart = (base: string) => ({
     log: `local://${base}/log`,
     meta: `local://${base}/raft_meta`,
     snapshot: `local://${base}/snapshot`,
   });
 
-  test('is refused by commands, which name both', async () => {
+  test('a command refuses a local:// path with a space if that directory exists, and names both paths', async () => {
     const { data, source } = await planMachine();
     const typed = `${data}/fir st`;
     expect(instanceUris(families, `local://${typed}`)).toEqual(source);
@@ -90,7 +90,7 @@ describe('a local path with white space, where that directory exists too [FAM-9]
     expect(instanceUris(families, `sqlite://${typed}`).log).toBe(`sqlite://${typed}`);
   });
 
-  test('is refused by the agent, which warns if the white space was dropped on the way', async () => {
+  test('the agent refuses an existing local:// path with a space, and warns of a path that differs only by one', async () => {
     const { data, plan } = await planMachine();
     await mkdir(`${data}/fir st`);
     await mkdir(`${data}/sec ond`);

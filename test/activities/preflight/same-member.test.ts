@@ -19,9 +19,9 @@ import { standIn, vault, type Answers } from '../members/stand-in-server.ts';
 
 /** In every text, `@` is the test's directory. */
 interface Site {
-  /** Beside the usual files. Null removes one. */
+  /** Files in addition to the usual ones. Null removes a file. */
   readonly files?: Readonly<Record<string, string | null>>;
-  /** Those of the process. */
+  /** The flags of the running process. */
   readonly flags?: readonly string[];
   /** Appended to the usual `ExecStart`. Without it, the server has no unit. */
   readonly unit?: string;
@@ -184,7 +184,7 @@ test.for<[ProgramName, Site, RegExp]>([
   ['vault', { ...inUnit('VAULT_RAFT_PATH=@/new'), answers: sealed }, /^failed/],
   ['openbao', inUnit('BAO_RAFT_NODE_ID=s2\nVAULT_RAFT_NODE_ID=s9'), passes],
   ['openbao', inUnit('VAULT_RAFT_NODE_ID=s9'), /^failed: .*VAULT_RAFT_NODE_ID is "s9"/],
-])('%s with %j: %s [SITE-17]', async ([kind, site, expected]) => {
+])('the restart check of %s with %j reports %s [SITE-17]', async ([kind, site, expected]) => {
   const { server, root } = await serverAt(kind, site);
   const directories = { present: join(root, usual[kind].raftDir), other: `${root}/target/raft` };
   const { findings, check } = gatherFindings();
@@ -198,7 +198,7 @@ test.for<[Site, string | undefined]>([
   [{}, 's2'],
   [{ answers: sealed }, undefined],
   [raft('node_id = "s9"'), undefined],
-])('a server of Vault with %j has the id %s [SITE-18]', async ([site, id]) => {
+])('the configured node id of a Vault server with %j is %s [SITE-18]', async ([site, id]) => {
   expect(await configuredId((await serverAt('vault', site)).server)).toBe(id);
 });
 
@@ -208,7 +208,7 @@ test.for<[Site, RegExp | null]>([
   [inUnit('DATA=@/new', ' -data-dir=${DATA}'), /^-data-dir is ".*new"/],
   [{ unit: '', files: { 'data/node-id': null } }, /a new one instead of "id-2"/],
   [inUnit('', ' -config-file=@/gone.hcl'), null],
-])('a stopped Consul with %j differs by %s [SITE-18]', async ([site, expected]) => {
+])('a stopped Consul with %j reports the changes %s [SITE-18]', async ([site, expected]) => {
   const { server, root } = await serverAt('consul', site);
   const unit = server.unit ?? new Unit('');
   const former = { raftDir: `${root}/data/raft`, raftId: 'id-2' };
@@ -216,7 +216,7 @@ test.for<[Site, RegExp | null]>([
   expect(found?.join() ?? null).toEqual(expected && expect.stringMatching(expected));
 });
 
-test('a server that answers without having locked the source is refused [SITE-17]', async () => {
+test('a server that answers but holds no lock on the source log is refused [SITE-17]', async () => {
   const verdictOf = async (answers: Answers, isLocked: boolean): Promise<void> => {
     const { access } = (await serverAt('vault', { answers })).server;
     return requireInUse(access, { raftDir: '/stale', isLocked: async () => isLocked });

@@ -47,8 +47,8 @@ async function machineAt(phase: Phase) {
 
 type Machine = Awaited<ReturnType<typeof machineAt>>;
 
-describe('a step that needs no decision [OPS-5]', () => {
-  test('runs in the previous activity, and is journaled as a step of its own', async () => {
+describe('a quick step [OPS-5]', () => {
+  test('a quick step runs in the previous step’s activity, but gets its own journal entries', async () => {
     const { driver, run, store } = await machineAt('stop');
     const activities: string[] = [];
     while (driver.memory.view?.phase !== 'soak') {
@@ -67,7 +67,7 @@ describe('a step that needs no decision [OPS-5]', () => {
     expect(results.find(({ did }) => did === 'digest-again')?.info['readBy']).toBe('validate');
   });
 
-  test('returns both recorded results to a retry', async () => {
+  test('a retry of an activity that ran two steps returns both recorded results and changes nothing', async () => {
     const { next, run, store } = await machineAt('copy');
     const call = next();
     const first = await run(call);
@@ -76,7 +76,7 @@ describe('a step that needs no decision [OPS-5]', () => {
     expect(await store.read()).toEqual(before);
   });
 
-  test('is left to a workflow of an earlier release', async () => {
+  test('an activity runs only one step for a workflow of an earlier release', async () => {
     const { next, run } = await machineAt('copy');
     const { request, ...call } = next();
     const { mayContinue: _new, ...earlier } = request;
@@ -95,7 +95,7 @@ describe('a step that needs no decision [OPS-5]', () => {
       what: 'a local pause [OPS-19]',
       hold: ({ store }: Machine) => pauseLocally(store, { by: 'me', reason: 'repair' }),
     },
-  ])('does not begin after $what that came during the previous step', async ({ hold }) => {
+  ])('after $what during one step, the activity does not begin the next', async ({ hold }) => {
     const machine = await machineAt('repoint');
     const call = machine.next();
     await machine.driver.perform(await machine.driver.next());
@@ -108,7 +108,7 @@ describe('a step that needs no decision [OPS-5]', () => {
     });
   });
 
-  test('fails in an activity of its own, with a number that no attempt has used', async () => {
+  test('a quick step that fails is retried in its own activity, with an unused step number', async () => {
     const { next, run, root } = await machineAt('repoint');
     const call = next();
     const { mayContinue: _later, ...alone } = call.request;
