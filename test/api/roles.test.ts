@@ -20,9 +20,9 @@ describe.skipIf(missing('temporal'))('roles', () => {
   beforeAll(async () => {
     temporal = await startTestServer();
     api = await ApiProcess.start(temporal, { requestsPerMinute: 100_000 });
-    // Who may ask for a machine is answered by a control worker, soon: its agent is not there.
+    // A control worker quickly answers requests about a machine, because no agent is connected.
     await api.startControl();
-    // The same server in this process: it says itself which routes it has.
+    // The same server runs in this process too, so that the test can list its routes.
     const client = await connectClient(temporal);
     const { store } = api;
     const options = { temporal: client, address: temporal.address, store } as const;
@@ -65,7 +65,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect(server.routes.length).toBeGreaterThan(20);
   });
 
-  test('a start without approvals needs the role approve, but its plan does not', async () => {
+  test('starting a run without approvals needs the role approve, but its dry run does not', async () => {
     const operator = await api.token('operate');
     const approver = await api.token('approve');
     const target = 'rocksdb:///data/{member}';
@@ -99,7 +99,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
         expect((await ask(operator, '?dryRun=true')).status).not.toBe(403);
       }
     }
-    // What is not refused for its role finds no inventory here; a replica needs none.
+    // A start that passes the role check gets 400 without an inventory. A replica needs none.
     expect(seen).toEqual({
       'migrations none': '403',
       'migrations manual': '202',
@@ -110,7 +110,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
       'fleets per-cluster': '400',
       'fleets per-wave': '403',
     });
-    // Nothing of what was refused is anywhere.
+    // The audit log has no line for a refused start.
     const { body } = await api.get('/v1/audit?action=migration.start&limit=10');
     const lines = body['items'] as { readonly role: string; readonly outcome: string | null }[];
     expect(lines.filter(({ outcome }) => outcome === null).map(({ role }) => role)).toEqual([
@@ -120,7 +120,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     ]);
   });
 
-  test('a dry run of an apply needs only the role view, and the apply itself admin', async () => {
+  test('a dry run of an apply needs only the role view, which is refused a real apply', async () => {
     const body = { content: 'freezes: { all: { reason: a test } }' };
     const statuses = ['?dryRun=true', '', '?dryRun=false', '?dryRun=true&dryRun=false'].map(
       async (query) =>
@@ -131,7 +131,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect((await api.get('/v1/freezes')).body['items']).toEqual([]);
   });
 
-  test('every route says its role, and docs/reference/api.md says the same', async () => {
+  test('every route declares the role that docs/reference/api.md lists for it', async () => {
     const documented = [...(await documentedRoles())].map((row) => row.join(' '));
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
@@ -158,7 +158,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect(refused[0]?.headers.get('www-authenticate')).toBe('Bearer');
   });
 
-  test('without tokens, the API listens only on loopback, and says so', async () => {
+  test('with authentication off, the API listens only on loopback and prints a warning', async () => {
     await expect(
       ApiProcess.start(temporal, { authentication: 'off', listen: '0.0.0.0:0' }),
     ).rejects.toThrow(/usage.invalid.*only on the loopback interface/);
@@ -172,7 +172,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
   });
 });
 
-/** Without a body, and for nobody's replica: who may ask gets an answer, of whatever kind. */
+/** Sends a request without a body for an unknown replica, and returns the response's status. */
 async function statusOf(
   port: number,
   asked: { readonly method: string; readonly url: string; readonly token: string | null },

@@ -10,7 +10,7 @@ import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 
 test.skipIf(missing('temporal'))(
-  'a team cannot continue a lost fleet by way of its own cluster [AUTH-2]',
+  'a team’s token cannot resume its own cluster if that belongs to an interrupted fleet rollout [AUTH-2]',
   () =>
     withStore(async (store) => {
       const [fleet, cluster] = ['of-a-team', 'in-lost-fleet'];

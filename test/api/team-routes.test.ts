@@ -79,7 +79,7 @@ describe.skipIf(missing('temporal'))('every combination of route, role and limit
 
   function send(route: string, { caller }: Holder, cluster: string): Promise<Answer> {
     const isRead = route.startsWith('GET');
-    // A read of an unknown member asks no machine.
+    // A read of an unknown member sends no request to a machine.
     const names: Record<string, string> = { cluster, member: isRead ? 'n9' : 'n2', host: 'm1' };
     const filled = route.replaceAll(/\{(\w+)}/g, (_, name: string) => names[name] ?? '1');
     return teams.call(
@@ -114,7 +114,7 @@ describe.skipIf(missing('temporal'))('every combination of route, role and limit
     };
   }
 
-  test('is refused as the manual says, and a refusal changes nothing [AUTH-2]', async () => {
+  test('every route refuses the roles and teams that the manual excludes, and a refusal changes nothing [AUTH-2]', async () => {
     const operator = holders.find(({ role, team }) => role === 'operate' && team === 'a') as Holder;
     expect(await send('POST /v1/clusters', operator, 'orders')).toMatchObject({ status: 202 });
     await teams.fleet.untilCluster(
@@ -145,7 +145,7 @@ describe.skipIf(missing('temporal'))('every combination of route, role and limit
   });
 
   test.each(['b,a-operators', 'a-operators,b', 'b,oncall'])(
-    'with the groups %s, has the role approve only on team b’s clusters [AUTH-2]',
+    'a user in the groups %s cannot use team b’s role approve on team a’s clusters [AUTH-2]',
     async (groups) => {
       const holder: Holder = { role: 'approve', team: 'b', caller: teams.user('both', groups) };
       const before = await everything();
@@ -165,7 +165,7 @@ describe.skipIf(missing('temporal'))('every combination of route, role and limit
   );
 
   test.runIf(isExhaustive)(
-    'is accepted from every other caller',
+    'every route accepts each caller whose role and team permit the request',
     { timeout: timeLimits.journey },
     async () => {
       for (const route of routes) {

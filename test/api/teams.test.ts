@@ -54,7 +54,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     return teams.fleet.untilCluster(cluster, kind, ({ waiting }) => waiting?.kind === kind);
   }
 
-  test('are set up by the commands of the manual', async () => {
+  test('the commands in the security guide set up two teams, and succeed or fail as documented', async () => {
     const { fleet } = teams;
     await fleet.files(teams.policy);
     const page = await readFile('docs/operate/security.md', 'utf8');
@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     await untilWaiting('orders', 'approval');
   });
 
-  test('may only pause and roll back in a fleet’s run', async () => {
+  test('while a fleet rollout includes a team’s cluster, the team may only pause it and roll it back', async () => {
     const b = teams.user('second', 'b');
     const { policy } = teams;
     // Otherwise the shared process refuses the rollback.
@@ -124,7 +124,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     expect(await refused(b, 'clusters/billing/approve')).toContain('also stops a member of shared');
   });
 
-  test.skipIf(missing('chromium'))('see only their own actions on the page', async () => {
+  test.skipIf(missing('chromium'))('the page offers a team only its own clusters', async () => {
     const browser = await TestBrowser.start();
     onTestFinished(() => browser.close());
     const { apiUrl } = teams.fleet;
@@ -143,7 +143,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     expect(browser.complaints).toEqual([]);
   });
 
-  test('cannot add two grants up, and are found in the audit log by name', async () => {
+  test('a user’s two grants do not combine into more rights, and the audit log names the user', async () => {
     const both = teams.user('first', 'a,b');
     expect(await refused(both, 'plans', teams.migration('shared', 'n1'))).toContain(
       'member of billing',
@@ -162,7 +162,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     expect(body['items']).toMatchObject([{ role: 'operate' }, { role: 'operate' }]);
   });
 
-  test('migrate their own cluster, and then start from where its machine has it', async () => {
+  test('after a team has migrated its cluster, the next migration starts from the new location', async () => {
     const { fleet } = teams;
     await done(a, 'clusters/orders/approve');
     await untilWaiting('orders', 'finalize');
@@ -184,7 +184,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     });
   });
 
-  test('cannot reach another team’s storage under their own name', async () => {
+  test('a team cannot reach another team’s storage by naming it as a source or target', async () => {
     const { fleet } = teams;
     const [theirs = ''] = fleet.sources('billing');
     const own = teams.migration('idle', 'n1');
@@ -204,7 +204,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     expect(await refused(a, 'migrations/idle/n1/resume-from-record')).toContain('billing/n2');
   });
 
-  test('cannot get past an approval with the role operate', async () => {
+  test('the role operate cannot start a migration that bypasses approval or overrides a check', async () => {
     const operator = await teams.token('operate', null);
     const own = teams.migration('shared', 'n2');
     const upgrade = { ...own, mode: 'binary', target: teams.fleet.sources('shared')[1] };
@@ -217,7 +217,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     );
   });
 
-  test('can only pause, and repeat what succeeded, while the agent is down', async () => {
+  test('while the agent is down, a team can only pause, or repeat a request that has succeeded', async () => {
     const replica = { cluster: 'shared', member: 'n2' };
     const body = teams.migration('shared', 'n2');
     const once = { ...a, 'idempotency-key': 'once' };
@@ -238,7 +238,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
   });
 
   test.skipIf(missing('postgres'))(
-    'get nothing from 0.10.0, which still has PostgreSQL open [AUTH-3]',
+    'release 0.10.0 on the same PostgreSQL store rejects a token that is limited to a team [AUTH-3]',
     async () => {
       const module = join(
         await earlierRelease('3cb28c4'),
