@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { commandSections } from '../../cli/program/command-list.ts';
 import { runCli } from './run-cli.ts';
 
-/** What bash offers after these words, of which the last one has only begun. */
+/** Returns the completions that bash offers for the last, incomplete word of the line. */
 async function offered(script: string, line: string): Promise<string[]> {
   const words = line.split(' ');
   const typed = [
@@ -22,7 +22,7 @@ async function offered(script: string, line: string): Promise<string[]> {
   return stdout.trim().split('\n');
 }
 
-test('bash completes commands, those below them, and their options', async () => {
+test('bash completes commands, subcommands and options', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'quorumshift-completion-'));
   onTestFinished(() => rm(directory, { recursive: true }));
   const script = join(directory, 'quorumshift');
@@ -32,7 +32,7 @@ test('bash completes commands, those below them, and their options', async () =>
   expect(await offered(script, 'quorumshift rollback kv/n1 --rea')).toEqual(['--reason']);
 });
 
-test.each(['bash', 'zsh', 'fish'])('the script for %s has every command', async (shell) => {
+test.each(['bash', 'zsh', 'fish'])('the %s completion lists every command', async (shell) => {
   const script = (await runCli(['completion', shell])).stdout.toString('utf8');
   const names = commandSections.flatMap(([, commands]) => commands.map(([name]) => name));
   expect(names.filter((name) => !script.includes(name))).toEqual([]);

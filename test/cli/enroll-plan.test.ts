@@ -41,8 +41,8 @@ import { runCli } from './run-cli.ts';
 
 const enrolled = () => new PaperMachine().apply();
 
-describe('a machine', () => {
-  test('converges after an interruption at any file, and can be removed from there [ENROLL-1]', () => {
+describe('enrolling a machine', () => {
+  test('an enrollment that is interrupted at any file can be completed or removed [ENROLL-1]', () => {
     const paths = Object.keys(enrolled().files).toSorted();
     for (let count = 0; count <= paths.length; count += 1) {
       const machine = new PaperMachine().apply(undefined, count).apply();
@@ -60,13 +60,13 @@ describe('a machine', () => {
     }
   });
 
-  test('that has lost its receipt is enrolled again, and can then be removed completely', () => {
+  test('a machine that has lost its receipt can be enrolled again and then removed completely', () => {
     const machine = enrolled();
     delete machine.files[receiptPath('consul')];
     expect(machine.apply().apply(machine.removal()).files).toEqual({});
   });
 
-  test('keeps edits and comments, and gets the changes that do not touch them [ENROLL-5]', () => {
+  test('enrolling again keeps an operator’s edits and comments, and applies the other changes [ENROLL-5]', () => {
     const machine = enrolled();
     machine.files[config] =
       `# ours\nreserveBytes: 5\n${stringify(parse(machine.files[config] ?? ''))}`;
@@ -90,7 +90,7 @@ describe('a machine', () => {
     expect(enrolled().apply(enrolled().plan(wanted)).files[hooks]).toBe('second');
   });
 
-  test('gets a token and the revocation of a key without a restart [ENROLL-2]', () => {
+  test('enrolling again installs a new token and revokes a key without restarting the agent [ENROLL-2]', () => {
     const machine = enrolled();
     machine.keys[0] = { ...orders, isRevoked: true };
     const { renewed, change } = machine.plan({ secrets: { tokenFile: 'new' } });
@@ -101,7 +101,7 @@ describe('a machine', () => {
     expect(changesMachine(change)).toBe(false);
   });
 
-  test('is upgraded, but not downgraded, and not beyond a control worker [ENROLL-2]', () => {
+  test('enroll upgrades an agent, but never downgrades it or moves it ahead of a control worker [ENROLL-2]', () => {
     const plan = (version: string) =>
       enrolled().plan({}, { version, digest: '2'.repeat(64) }).change;
     expect(plan('1.10.0')).toMatchObject({ agent: 'restart', files: [{ path: launcher }] });
@@ -114,7 +114,7 @@ describe('a machine', () => {
     );
   });
 
-  test('runs its agent as root only if necessary, and is refused if its storage host has another user', () => {
+  test('enroll runs the agent as root without polkit, and refuses a storage host of another user', () => {
     const machine = new PaperMachine();
     machine.facts = { hasPolkit: false };
     expect(machine.plan()).toMatchObject({
@@ -126,7 +126,7 @@ describe('a machine', () => {
     expect(() => machine.plan()).toThrow('never restarts');
   });
 
-  test('keeps an agent or a storage host that is in use [ENROLL-6]', () => {
+  test('removing a cluster from a machine keeps an agent or storage host that is still in use [ENROLL-6]', () => {
     const machine = enrolled();
     machine.apply(machine.plan({ storageHost: { roots: ['/opt/nomad'] } }, { cluster: 'nomad' }));
     machine.apply(machine.removal());
@@ -148,7 +148,7 @@ describe('a machine', () => {
     ]);
   });
 
-  test('with an agent from setup keeps its program and hooks, also through a removal [ENROLL-5]', () => {
+  test('enrolling and removing a cluster keep the program and hooks of an agent that setup installed [ENROLL-5]', () => {
     const machine = new PaperMachine();
     const own = {
       host: 'm1',
@@ -166,7 +166,7 @@ describe('a machine', () => {
     expect(machine.files[config]).not.toContain(token);
   });
 
-  test('gains no trust or rights in a routine run, and obeys only its own control plane', () => {
+  test('enrolling again does not switch the agent to root, and refuses a revoked key or another control plane', () => {
     const machine = enrolled();
     expect(
       machine.plan({ owner: { user: 'root', whyRoot: 'unmounted', mayConfigure: true } }).change
@@ -178,7 +178,7 @@ describe('a machine', () => {
     expect(() => machine.removal()).toThrow('another control plane');
   });
 
-  test('in a migration gets new credentials for Temporal, and a dead agent starts as it was [ENROLL-2]', () => {
+  test('during a migration, enroll renews Temporal credentials and restarts only a dead agent [ENROLL-2]', () => {
     const machine = enrolled();
     machine.facts = { busy: 'it copies' };
     const temporal = { variables: { TEMPORAL_API_KEY: 'new' }, files: {} };
@@ -191,7 +191,7 @@ describe('a machine', () => {
     expect(machine.plan({}, { digest: '2' }).change).toMatchObject({ files: [], agent: 'restart' });
   });
 
-  test('sets a record of its storage aside only if that migration has ended', () => {
+  test('enroll sets aside another replica’s record of the same storage only if its migration has ended', () => {
     const machine = new PaperMachine();
     const record = { replica: { cluster: 'old', member: 'n1' }, uris: memberOf('consul').source };
     machine.facts = { records: [{ ...record, phase: null }] };
@@ -203,7 +203,7 @@ describe('a machine', () => {
     expect(() => machine.plan()).toThrow('belongs to the replica old/n1');
   });
 
-  test('reports no secret, and keeps them all when its user and address change [ENROLL-3]', () => {
+  test('a machine’s survey contains no secret, and its secrets survive a change of user and address [ENROLL-3]', () => {
     const machine = enrolled();
     machine.files[environmentPath] += '# was secret\nTEMPORAL_API_KEY=secret\n';
     const { survey } = machine;
@@ -225,7 +225,7 @@ describe('a machine', () => {
     });
   });
 
-  test('loses a private key that came with its CA, and the plan says so [ENROLL-3]', () => {
+  test('enroll removes a private key from a machine’s CA file, and the plan reports that [ENROLL-3]', () => {
     const [machine, ca] = [enrolled(), token.replace('token', 'ca.pem')];
     const certificate = `${someCertificate}\n`;
     machine.files[ca] = newSigningKey().text + certificate;
@@ -235,7 +235,7 @@ describe('a machine', () => {
     expect(machine.plan()).toMatchObject({ notes: [], renewed: [] });
   });
 
-  test('gets a polkit rule in which the names of its user and unit stay text', () => {
+  test('the generated polkit rule matches user and unit names that contain backslashes', () => {
     const [user, unit] = ['CORP\\vault', 'vault@prod\\x2da.service'];
     const { change } = new PaperMachine().plan({
       owner: { user, whyRoot: null, mayConfigure: true },
@@ -250,7 +250,7 @@ describe('a machine', () => {
     expect(runInNewContext(text, { polkit: { addRule, Result: { YES: 'yes' } } })).toBe('yes');
   });
 
-  test('keeps its hooks while a migration is open, and says that they are still outdated', () => {
+  test('while a migration is open, enroll keeps outdated hooks and reports them', () => {
     const machine = enrolled();
     const replica = { cluster: 'consul', member: 'n1' };
     machine.facts = { records: [{ replica, uris: memberOf('consul').source, phase: 'soak' }] };
@@ -273,7 +273,7 @@ describe('a machine', () => {
     expect(machine.apply(machine.plan(newer)).files[hooks]).toBe('second');
   });
 
-  test('with an agent from setup has our program for as long as its hooks need that', () => {
+  test('on a machine that setup installed, enroll adds the launcher only while its hooks need it', () => {
     const machine = new PaperMachine();
     machine.facts = { agent: { ...running, user: 'consul', isOurs: false } };
     machine.apply(machine.plan({ scripts: { [hooks]: `${launcher} setting` } }));
@@ -281,14 +281,14 @@ describe('a machine', () => {
     expect(launcher in machine.apply(machine.removal()).files).toBe(false);
   });
 
-  test('with a receipt of format 1 needs no change', () => {
+  test('enroll plans no change for a machine whose receipt has format 1', () => {
     const machine = enrolled();
     machine.files[receiptPath('consul')] = readFileSync('test/golden/enrollment-1.json', 'utf8');
     expect(machine.plan()).toMatchObject({ notes: [], change: { files: [] } });
   });
 });
 
-test('the policy of the token is printed without a machine or a control plane', async () => {
+test('enroll --print-policy prints the token’s policy without a machine or a control plane', async () => {
   const { code, stdout } = await runCli(['enroll', 'consul', '--print-policy']);
   expect([code, stdout.toString()]).toEqual([
     0,
@@ -296,7 +296,7 @@ test('the policy of the token is printed without a machine or a control plane', 
   ]);
 });
 
-test('a failure counts as a refusal only before the first change', () => {
+test('an error is a refusal before enroll has changed a machine, and enroll.incomplete afterwards', () => {
   const cause = refused('m2', 'it is busy');
   expect(failureAfter([], cause)).toBe(cause);
   expect(failureAfter(['m1'], cause)).toMatchObject({
@@ -305,7 +305,7 @@ test('a failure counts as a refusal only before the first change', () => {
   });
 });
 
-test('no name of a machine or a cluster is given twice [ENROLL-4]', async () => {
+test('enroll never gives the same name to two machines or two clusters [ENROLL-4]', async () => {
   const { keys, survey: own } = enrolled();
   const inventory = {
     version: 1,
@@ -335,7 +335,7 @@ test('no name of a machine or a cluster is given twice [ENROLL-4]', async () => 
   await expect(names('consul', [{ ...own, key: null }], ['another'])).rejects.toThrow('stop it');
 });
 
-test('agents get Temporal’s address, and only the credentials that an option names [ENROLL-3]', async () => {
+test('enroll gives agents Temporal’s address, and only the credentials that an option names [ENROLL-3]', async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv('TEMPORAL_API_KEY', 'ours');
   vi.stubEnv('TEMPORAL_GRPC_META_AUTHORIZATION', 'ours');
@@ -372,7 +372,7 @@ test('agents get Temporal’s address, and only the credentials that an option n
   await expect(settings({ temporalEnv: `${directory}/a key` })).rejects.toThrow('must have lines');
 });
 
-test('enrollments at the same time keep each other’s clusters, in an inventory that a file can hold', async () => {
+test('concurrent enrollments keep each other’s clusters, and the inventory can be written as a file', async () => {
   const store = await openControlStore({
     controlDir: await mkdtemp(join(tmpdir(), 'quorumshift-enroll-')),
   });
@@ -404,7 +404,7 @@ test.each([
   ['mirror', true, null, true],
   ['mirror', true, '0.15.0', false],
 ])(
-  'whether a migration in phase %s (live: %s) keeps an agent of %s from changing: %s [ENROLL-2]',
+  'a migration in phase %s (live: %s) postpones the upgrade of an agent of version %s: %s [ENROLL-2]',
   (phase, isMirroring, version, holds) => {
     const replica = { cluster: 'kv', member: 'n1' };
     const record = { replica, uris: memberOf('consul').source, phase, isMirroring };

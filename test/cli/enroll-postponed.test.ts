@@ -5,7 +5,7 @@ import { planText } from '../../cli/enroll/plan-text.ts';
 import { hasWork } from '../../cli/enroll/plan.ts';
 import { closingText, orders, PaperMachine, planOf } from './paper-machine.ts';
 
-test('a busy machine is postponed and named, unless the enrollment depends on it [ENROLL-2]', () => {
+test('enroll postpones and reports the upgrade of a busy machine, unless the enrollment needs it [ENROLL-2]', () => {
   const machine = new PaperMachine().apply();
   const upgrade = { digest: '2', version: '2.0.0' };
   expect(machine.plan({}, upgrade)).toMatchObject({ mayWait: true });

@@ -26,7 +26,7 @@ function rolloutOn(cluster: string, host: string): ClusterRollout {
   return clusterRolloutSchema.parse({ ...run, cluster, members });
 }
 
-test('a fleet’s plan checks clusters together, unless they share a connected machine', async () => {
+test('a fleet’s plan checks clusters in parallel, unless they share a connected machine', async () => {
   const rollouts = [
     rolloutOn('a', 'h1'),
     rolloutOn('b', 'off'),

@@ -16,7 +16,7 @@ test.for([
   ['a retry', { isBack: false }, [abandon, back]],
   ['a rollback', { isBack: true }, [abandon]],
   ['a retry without a skipped server', { isBack: false, skipped: ['n2'] }, [abandon]],
-] as const)('%s undoes only the decisions in its way [OPS-16]', ([, wish, expected]) => {
+] as const)('%s undoes only the decisions that block it [OPS-16]', ([, wish, expected]) => {
   expect(obstaclesIn(situation, wish)).toEqual(expected);
 });
 
@@ -26,7 +26,7 @@ test.for<[string, Omit<Consent, 'say'>, boolean]>([
   ['after a no', { confirm: async () => false }, false],
   ['with a --lift that names each', { confirm: null, lift: ['b', 'a'] }, true],
   ['after a yes', { confirm: async () => true }, true],
-])('%s, migrate undoes decisions or prints the --lift [OPS-16]', async ([, consent, undoes]) => {
+])('%s, migrate undoes decisions only with consent [OPS-16]', async ([, consent, undoes]) => {
   const said: string[] = [];
   const say = (text: string): void => void said.push(text);
   expect(await mayUndo({ ...consent, say }, 'ann abandoned it', ['a', 'b'])).toBe(undoes);

@@ -1,4 +1,4 @@
-/** A machine that is only its files, for the plans of `enroll`. */
+/** A fake machine that consists only of its files, to test the plans of `enroll`. */
 
 import { parse } from 'yaml';
 
@@ -46,7 +46,7 @@ export const entryOf = (cluster: string, url: string, schemes = ['boltdb']) => (
 export class PaperMachine {
   readonly files: Record<string, string> = {};
   keys = [orders];
-  /** What its files do not tell. */
+  /** The parts of the survey that cannot be derived from the files. */
   facts: Partial<Survey> = {};
 
   get survey(): Survey {
@@ -120,7 +120,7 @@ export class PaperMachine {
     return removalOf(this.survey, cluster, { inventory: noClusters, keys: this.keys });
   }
 
-  /** @param count of the files that are written before an interruption */
+  /** @param count how many files are written before an interruption */
   apply({ renewed, change, keys } = this.plan(), count?: number): this {
     for (const { path, text } of [...renewed, ...change.files].slice(0, count))
       if (text === null) delete this.files[path];
@@ -134,7 +134,7 @@ export class PaperMachine {
   }
 }
 
-/** What the command prints last, if this is its only machine and the checks pass. */
+/** The last output of `enroll`, if this is the only machine and the checks pass. */
 export function closingText(machine: MachinePlan): string {
   const checks = [{ check: 'agent', ok: true, measured: '', remedy: '' }];
   return resultText(resultOf(planOf(machine), 'unchanged', { checks }));
