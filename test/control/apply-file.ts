@@ -8,7 +8,7 @@ import { type AskMachines } from '../../client/put-inventory.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { problemsText } from '../../schemas/parsing/yaml-file.ts';
 
-/** It connects only for a file that has schedules. */
+/** This client connects only if a file has schedules. */
 const unconnected = new Client({ connection: Connection.lazy() });
 
 export const unasked: AskMachines = () => Promise.reject(new Error('no machine answers'));

@@ -28,7 +28,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
     await server.close();
   });
 
-  test('creates, changes and prunes a schedule, and never resumes it', () =>
+  test('an apply creates, changes and prunes a schedule, but never resumes a paused one', () =>
     withStore(async (store) => {
       const schedules = new ScheduleClient({ client });
       const applied = (given: object, prune = false) =>
@@ -55,7 +55,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
       });
     }));
 
-  test('renames a schedule by creating before it deletes, and never ends a pause that way', () =>
+  test('an apply renames a schedule by creating before deleting, and refuses if that would end a pause', () =>
     withStore(async (store) => {
       const applied = (schedules: object) =>
         apply(store, { inventory, schedules }, { client, prune: true });
@@ -72,7 +72,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
       expect(await applied({ third: { ...weekly, paused: true } })).toHaveLength(2);
     }));
 
-  test('prunes a schedule whose apply lost Temporal just after the creation', () =>
+  test('if an apply loses Temporal just after creating a schedule, a later apply can prune it', () =>
     withStore(async (store) => {
       const lost = { start: () => Promise.reject(new Error('the connection is lost')) };
       const failing = new Client({
@@ -86,7 +86,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
       ).toEqual(['delete schedule orphan']);
     }));
 
-  test('names a pinned schedule that misses a new cluster, and ignores one whose time has passed', () =>
+  test('an apply warns of a pinned schedule that misses a new cluster, and ignores a past schedule', () =>
     withStore(async (store) => {
       const schedules = { pinned: weekly, following: { ...weekly, followInventory: true } };
       await apply(store, { inventory, schedules }, { client });
@@ -111,7 +111,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
     ['selection.labels', { selection: { labels: {} } }],
     ['selection', { selection: { clusters: ['c'] } }],
     ['policy', { policy: { target: 'sqlite:///data/{nothing}' } }],
-  ])('names the key %s as the cause of a refusal', (key, wrong) =>
+  ])('the error for an invalid schedule names the key %s', (key, wrong) =>
     withStore(async (store) => {
       const file = { inventory, schedules: { wrong: { ...weekly, ...wrong } } };
       await expect(apply(store, file, { client })).rejects.toThrow(`schedules.wrong.${key}`);

@@ -47,7 +47,7 @@ const sale = { labels: { env: 'prod' }, from: '2999-11-25', until: '2999-11-30',
 
 describe('an apply [OPS-26]', () => {
   onBothDatabases(missing('postgres'), (withEither) => {
-    test('changes nothing in a dry run or a second time, and writes no audit line then', () =>
+    test('a dry run or a repeated apply changes nothing and writes no audit line', () =>
       withEither(async (store) => {
         const file = {
           inventory: inventoryOf(cluster('a')),
@@ -66,7 +66,7 @@ describe('an apply [OPS-26]', () => {
         expect([await linesOf(store), (await reasonsOf(store)).length]).toEqual([6, 2]);
       }));
 
-    test('waits for that of another process, and gives up after its time', () =>
+    test('an apply waits for another process’s apply, and gives up at its timeout', () =>
       withEither(async (store, controlDir) => {
         const other = await openAgain(controlDir);
         const second = () => exclusively(other, { key: 'k', waitMs: 0 }, async () => ({}));
@@ -81,7 +81,7 @@ describe('an apply [OPS-26]', () => {
       }));
   });
 
-  test('names the line of each problem, and changes nothing', () =>
+  test('an apply of an invalid file names the line of each problem, and changes nothing', () =>
     withStore(async (store) => {
       const freezes =
         'freezes:\n  fine: { reason: x }\n  typo: { cluster: b, reason: x }\n  late: { until: soon, reason: x }\n';
@@ -96,7 +96,7 @@ describe('an apply [OPS-26]', () => {
       expect([await linesOf(store), await reasonsOf(store)]).toEqual([0, []]);
     }));
 
-  test('keeps the order of numeric names, and takes the list form as the same inventory', () =>
+  test('an apply keeps the order of clusters with numeric names, and treats a list like a map', () =>
     withStore(async (store) => {
       const entry = (name: string) =>
         `    "${name}": { members: { n1: { host: m1, source: "local:///${name}" } } }\n`;
@@ -108,7 +108,7 @@ describe('an apply [OPS-26]', () => {
       expect(await apply(store, reversed)).toEqual(['update inventory']);
     }));
 
-  test('prunes only the clusters that an earlier apply has declared', () =>
+  test('an apply with --prune deletes only the clusters that an earlier apply declared', () =>
     withStore(async (store) => {
       await put(store, inventoryOf(cluster('enrolled'), cluster('a')));
       const both = { inventory: inventoryOf(cluster('a'), cluster('b')) };
@@ -132,7 +132,7 @@ describe('an apply [OPS-26]', () => {
       expect(await apply(store, { inventory: inventoryOf() }, { prune: true })).toEqual([]);
     }));
 
-  test('refuses a renamed cluster while its old name has the same storage', () =>
+  test('an apply refuses a renamed cluster while the old name still has the same storage', () =>
     withStore(async (store) => {
       await apply(store, { inventory: inventoryOf(cluster('a')) });
       const renamed = { inventory: inventoryOf(cluster('b', 'prod', 'local:///data/a')) };
@@ -143,7 +143,7 @@ describe('an apply [OPS-26]', () => {
       ]);
     }));
 
-  test('refuses a heading without a value, and prunes every cluster only on request', () =>
+  test('an apply refuses a section without a value, and prunes all clusters only if told to allow that', () =>
     withStore(async (store) => {
       await apply(store, { inventory: inventoryOf(cluster('a')), freezes: { sale } });
       await expect(apply(store, 'schedules:\nfreezes:\n', { prune: true })).rejects.toThrow(
@@ -158,7 +158,7 @@ describe('an apply [OPS-26]', () => {
       );
     }));
 
-  test('refuses to rename a cluster that a person has frozen by its name', () =>
+  test('an apply refuses to rename a cluster that a person has frozen by name', () =>
     withStore(async (store) => {
       await apply(store, { inventory: inventoryOf(cluster('a')) });
       await freezesOf(store).create({ cluster: 'a', reason: 'an incident' });
@@ -168,7 +168,7 @@ describe('an apply [OPS-26]', () => {
       );
     }));
 
-  test('neither lifts, replaces nor narrows a freeze that a person has created', () =>
+  test('an apply does not lift, replace or narrow a freeze that a person has created', () =>
     withStore(async (store) => {
       await apply(store, { inventory: inventoryOf(cluster('a')), freezes: { sale } });
       const incident = { labels: { env: 'prod' }, reason: 'an incident' };
@@ -194,7 +194,7 @@ describe('an apply [OPS-26]', () => {
       expect(await reasonsOf(store)).toEqual(['an incident']);
     }));
 
-  test('ignores a freeze whose dates have passed, and lifts its own if the end is moved there', () =>
+  test('an apply ignores a freeze whose dates have passed, and lifts one whose end it moves to the past', () =>
     withStore(async (store) => {
       const ignored = 'freeze old is ignored, because its dates have passed';
       const old = { cluster: 'gone', from: '2020-01-01', until: '2020-01-02', reason: 'x' };
@@ -207,7 +207,7 @@ describe('an apply [OPS-26]', () => {
       expect(await reasonsOf(store)).toEqual([]);
     }));
 
-  test('that fails halfway says what was done, leaves no gap in a freeze, and is completed by a repeat', () =>
+  test('an apply that fails halfway reports its progress, keeps clusters frozen, and can be repeated', () =>
     withStore(async (store) => {
       await apply(store, { freezes: { all: { reason: 'first' } } });
       const file = { inventory: inventoryOf(cluster('a')), freezes: { all: { reason: 'second' } } };
@@ -227,7 +227,7 @@ describe('an apply [OPS-26]', () => {
     }));
 });
 
-test('a put of an old file is refused until it names each loss [OPS-26]', () =>
+test('storing an outdated inventory is refused until the request names each cluster that it removes or unfreezes [OPS-26]', () =>
   withStore(async (store) => {
     await put(store, inventoryOf(cluster('a'), cluster('b'), cluster('c', 'test')));
     await freezesOf(store).create({ labels: { env: 'prod' }, reason: 'an incident' });
@@ -242,7 +242,7 @@ test('a put of an old file is refused until it names each loss [OPS-26]', () =>
   }));
 
 describe('a freeze with a name [OPS-21]', () => {
-  test('is found by a repeated request, also at the same moment, until it is lifted', () =>
+  test('repeated or concurrent requests for a named freeze return the same freeze until it is lifted', () =>
     withStore(async (store) => {
       const create = async (reason = 'a holiday') =>
         (await freezesOf(store).create({ name: 'holiday', reason })).freeze.id;
@@ -256,7 +256,7 @@ describe('a freeze with a name [OPS-21]', () => {
     }));
 });
 
-describe('a file that has a member’s old source [OPS-26]', () => {
+describe('an inventory file with a member’s old source [OPS-26]', () => {
   const [old, moved] = [
     inventoryOf(cluster('a')),
     inventoryOf(cluster('a', 'prod', 'sqlite:///new')),
@@ -302,7 +302,7 @@ describe('a file that has a member’s old source [OPS-26]', () => {
     ['does not answer', unasked, newLog, true],
     ['has gone back to that source', machine('local:///data/a'), oldLog, false],
     ['has no record of it', machine(null), oldLog, false],
-  ] as const)('is stored with the true source if its machine %s', ([, ask, source, isKept]) =>
+  ] as const)('a stale source is resolved when the machine %s', ([, ask, source, isKept]) =>
     withStore(async (store) => {
       await afterRun(store);
       const done = await put(store, old, ask);
@@ -310,7 +310,7 @@ describe('a file that has a member’s old source [OPS-26]', () => {
     }),
   );
 
-  test('is no difference for an apply, which says that it keeps the source', () =>
+  test('an apply of a file with a migrated member’s old source keeps the new source, and reports that', () =>
     withStore(async (store) => {
       await apply(store, { inventory: old });
       await afterRun(store, 'replica/a/n1');
@@ -319,7 +319,7 @@ describe('a file that has a member’s old source [OPS-26]', () => {
       ]);
     }));
 
-  test('is stored as it is if the cluster has had no run, or the member has another machine', () =>
+  test('a member’s source is stored as given if its cluster has had no run or its machine has changed', () =>
     withStore(async (store) => {
       await put(store, moved);
       await put(store, old);
@@ -329,7 +329,7 @@ describe('a file that has a member’s old source [OPS-26]', () => {
       expect(await sourceOf(store)).toBe(oldLog);
     }));
 
-  test('does not undo an update that comes while the machines are asked', () =>
+  test('storing an inventory does not undo a source that changed while the machines were queried', () =>
     withStore(async (store) => {
       await afterRun(store);
       const later = parseInventory(families, JSON.stringify(moved).replace('/new', '/newer'), 'f');

@@ -1,6 +1,6 @@
 /**
  * The store keeps every decision of 0.16.0, with the id that its statuses have printed [OPS-16]
- * [OPS-23]. The backup is of the moment at which `test/histories/d4cdd9c` was recorded.
+ * [OPS-23]. The backup was taken when `test/histories/d4cdd9c` was recorded.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ const ofFleetBack = [
 ];
 const abandonedPart = '1bcdbbec test abandoned cluster/fleet-part: by hand';
 
-/** By run. 0.16.0 has printed these ids, except that a rollback had none. */
+/** The decisions of each run, with the ids that 0.16.0 printed. A rollback had no id there. */
 const standing: Readonly<Record<string, readonly string[]>> = {
   'cluster/soaking': [],
   'cluster/failed': [],
@@ -83,13 +83,13 @@ async function unconverted(store: ControlStore): Promise<ControlStore> {
 }
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('the decisions stand before the conversion, after it, and after a restore', () =>
+  test('decisions stored by 0.16.0 are in force before and after conversion, and after a restore', () =>
     withStore(async (restored, controlDir) => {
       await restore(restored);
       await expectStanding(restored);
       const store = await unconverted(restored);
       await expectStanding(store);
-      // Reading has converted nothing, or this would create a table that exists.
+      // This statement would fail if reading had converted the store and created the table.
       alter(controlDir, 'CREATE TABLE decision(id TEXT); DROP TABLE decision');
 
       for (const subject of Object.keys(standing)) await convertDecisions(store, subject);
@@ -103,7 +103,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       });
     }));
 
-  test('a printed id lifts its decision, and a later resume line lifts no other', () =>
+  test('an id that 0.16.0 printed lifts its decision, and a later resume in the audit log lifts no other', () =>
     withStore(async (store) => {
       await restore(store);
       const run = { subject: 'cluster/paused', id: 'r-paused' };
@@ -114,7 +114,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(decisions).toMatchObject([{ id: '3df58457' }, { kind: 'lifted' }]);
     }));
 
-  test('a skip, and a rollback that the API has sent to a member, get their authors', () =>
+  test('a skip and a member’s rollback from 0.16.0 get their authors from the audit log', () =>
     withStore(async (store) => {
       await restore(store);
       const append = (id: string, more: object): Promise<unknown> =>

@@ -22,7 +22,7 @@ import {
 const dayMs = 86_400_000;
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('the history of sizes is bounded, a run shows what it freed, and an outdated check does not count', () =>
+  test('fleet health bounds the size history, shows the bytes that a run freed, and distrusts an overdue check', () =>
     withStore(async (store, controlDir) => {
       const nowMs = Date.now();
       const old = Array.from({ length: keptSizes }, (_, at) => `('a', ${at}, 1, 0)`);
@@ -48,7 +48,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       ]);
     }));
 
-  test('a failure comes first before the next check has seen it, until it is resumed [OPS-12]', () =>
+  test('fleet health lists a failed cluster first, even before the next check, until it is resumed [OPS-12]', () =>
     withStore(async (store) => {
       const atMs = Date.now() - 1000;
       await store.health.putCluster({ ...clusterCheck('a', atMs, 1), health: 'unhealthy' });
@@ -76,7 +76,7 @@ function problemsOf(member: Partial<SurveyedPlan['members'][number]>, days: numb
   return judgeCluster(plan, { plans: [], runs }).problems.map(({ key }) => key);
 }
 
-test('a certificate is a problem if it ends before the next run; a stopped server is unchecked [OPS-12]', () =>
+test('the health check reports a certificate that expires before the next run, but not a stopped server [OPS-12]', () =>
   withSqlite(async (_, directory) => {
     const [certFile, keyFile] = [`${directory}/cert`, `${directory}/key`];
     const request = 'req -x509 -newkey ed25519 -nodes -subj /CN=agent -days 32'.split(' ');
@@ -96,12 +96,12 @@ test('a certificate is a problem if it ends before the next run; a stopped serve
     expect(unread.at(-1)).toMatchObject({ check: 'kv token', ok: false });
   }));
 
-test('an agent that is down, or does not know the check, does not pass it [OPS-12]', () => {
+test('the health check reports an agent that is down or too old for the check [OPS-12]', () => {
   expect(problemsOf({ problem: 'it does not answer' }, 1)).toEqual(['n1/unreachable']);
   expect(problemsOf({}, 1)).toEqual(['n1/release']);
 });
 
-test('the check keeps what the group says of a silent member [OPS-12]', () => {
+test('the health check of an unreachable member includes what its Raft group reports about it [OPS-12]', () => {
   const problem = 'the agent of machine m1 does not answer';
   const reason = `${problem}, and Vault still counts n1 as a voter`;
   const members = [{ member: 'n1', host: 'm1', findings: [], size: null, problem }];
@@ -114,7 +114,7 @@ test('the check keeps what the group says of a silent member [OPS-12]', () => {
   expect(problems).toEqual([{ key: 'n1/unreachable', text: `n1: ${reason}` }]);
 });
 
-test('the check notifies only of problems that no run has notified of [OPS-12]', () => {
+test('the health check sends notifications only for problems that no run has reported [OPS-12]', () => {
   const run = { reason: '', command: '', lostMember: 'n2' };
   const byRun = keysNotifiedBy(run);
   const lost = ['/failed', '/not-as-declared', 'n2/unreachable'];
@@ -126,7 +126,7 @@ test('the check notifies only of problems that no run has notified of [OPS-12]',
   expect(newsOf([...lost, 'n2/at-risk'], [], byFailure).isNews).toBe(false);
   // The run has ended, and the server is still missing.
   expect(newsOf(['n2/unreachable'], [], []).isNews).toBe(true);
-  // The check was first, so it also tells of the repair.
+  // The check reported the problem first, so the check also reports the repair.
   const { isNews, notified } = newsOf(lost, ['n2/unreachable'], byRun);
   expect([isNews, newsOf([], notified, []).isNews, newsOf([], [], []).isNews]).toEqual([
     false,

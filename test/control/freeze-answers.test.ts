@@ -34,7 +34,7 @@ const idsOf = (freezes: readonly Freeze[] = []): string => freezes.map(({ id }) 
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
-/** The clusters with the label `process` share one. */
+/** Clusters with the same label `process` share a process. */
 async function declare(store: ControlStore, labels: Record<string, Labels>, dryRun = false) {
   const clusters = Object.entries(labels).map(([name, own]) => {
     const n1 = { host: 'm1', source: `local:///data/${name}`, process: own['process'] };
@@ -46,7 +46,7 @@ async function declare(store: ControlStore, labels: Record<string, Labels>, dryR
   return store.inventories.replace({ content, digest, by: 'ann', expected: null, dryRun });
 }
 
-test('the current freeze that ends last is listed first, and so is the future one that begins next', () => {
+test('active freezes are listed by latest end, and future freezes by earliest start', () => {
   const all = [
     freezeOf('ended', { untilMs: 10 }),
     freezeOf('short', { untilMs: 11 }),
@@ -62,7 +62,7 @@ test('the current freeze that ends last is listed first, and so is the future on
   expect(momentText(Date.UTC(10_000, 0, 1))).toBe('10000-01-01 00:00 UTC');
 });
 
-test('a cluster gets ten standing and ten coming freezes, and only its own are read', () =>
+test('a query for a cluster returns only its own freezes, at most ten active and ten future ones', () =>
   withStore(async (store) => {
     await declare(store, { c0: { process: 'p' }, c1: { process: 'p' }, c2: {} });
     for (const i of range(11)) {
@@ -77,7 +77,7 @@ test('a cluster gets ten standing and ten coming freezes, and only its own are r
     expect(idsOf(await store.freezes.open(['c2']))).not.toContain('shared');
   }));
 
-test('a fleet’s answer stays short, and still covers every frozen cluster', () =>
+test('a query for a fleet summarizes the freezes beyond 20, and still covers every frozen cluster', () =>
   withStore(async (store) => {
     const snapshot = await store.snapshots.put(manyRollouts(40));
     const { clusters } = await store.snapshots.page({ snapshot, from: 0, limit: 40 });
@@ -103,7 +103,7 @@ test('a fleet’s answer stays short, and still covers every frozen cluster', ()
     });
   }));
 
-test('the store’s clock decides, whatever the clock of its client shows', () =>
+test('the store’s clock, not the client’s, decides whether a freeze is active', () =>
   withStore(async (store) => {
     const snapshot = await store.snapshots.put(manyRollouts(1));
     const realMs = Date.now();
@@ -134,7 +134,7 @@ test('the number of freezes is limited, but other freezes never block a freeze o
     await expect(plan({ labels })).rejects.toThrow('over 32 labels');
   }));
 
-test('a new inventory names the clusters that it takes out of a freeze', () =>
+test('replacing the inventory reports the clusters that the change takes out of a freeze', () =>
   withStore(async (store) => {
     const [prod, p] = [{ env: 'prod' }, { process: 'p' }];
     await declare(store, { kept: prod, renamed: { ...prod, ...p }, beside: p, removed: prod });
@@ -176,7 +176,7 @@ test('a team freezes only its own clusters, and lifts only its own freezes', () 
       body: { labels: { env: 'prod', team: 'a' } },
     });
     expect(await create({ cluster: 'a1' })).toEqual({ grant: team, body: { cluster: 'a1' } });
-    // The route refuses labels that match nothing, and they must not match more by then.
+    // The route refuses labels that match nothing, so the verdict must not widen them.
     const nothing = { labels: { team: 'c' } };
     expect(await create(nothing)).toEqual({ grant: team, body: nothing });
     for (const body of [{}, { cluster: 'b1' }, { cluster: 'unknown' }, { labels: { db: 'x' } }])

@@ -26,7 +26,7 @@ async function waitOf(store: ControlStore, more: Partial<Freeze> = {}, isNew = t
 
 onBothDatabases(missing('postgres'), (withStore) => {
   test.each(['cluster/kv', 'replica/kv/n1'])(
-    'a freeze waits only while %s is open and covered',
+    'creating a freeze waits only while a run of %s is open and the freeze covers it',
     (subject) =>
       withStore(async (store) => {
         expect(await waitOf(store)).toBe(0);
@@ -47,7 +47,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await waitOf(store)).toBe(freezeTakesEffectMs);
     }));
 
-  test('an old freeze and a distant one need no wait, but a repeated request for a new one does', () =>
+  test('only a new freeze that begins soon needs a wait, even if its request is a repeat', () =>
     withStore(async (store) => {
       await write(store, 'cluster/kv', 'start');
       const nowMs = await store.freezes.now();
@@ -57,7 +57,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await waitOf(store, { createdMs: nowMs }, false)).toBeGreaterThan(0);
     }));
 
-  test('the wait fails if somebody has lifted the freeze meanwhile', () =>
+  test('waiting for a freeze to take effect fails if somebody lifts the freeze meanwhile', () =>
     withStore(async (_store, controlDir) => {
       const client = new FreezeClient({ store: locationOf(controlDir) });
       const { freeze } = await client.create({ reason: 'a sale' });

@@ -59,7 +59,7 @@ function vector(...values: string[]) {
   return { status: 'success', data: { resultType: 'vector', result } };
 }
 
-describe('a query [ROLL-10]', () => {
+describe('a Prometheus gate [ROLL-10]', () => {
   test.for<[string, object, unknown, string, number | null]>([
     ['a value at the maximum', {}, vector('0.2', '0.5'), 'pass', 0.5],
     ['one series above it', {}, vector('0', '0.7', 'NaN'), 'fail', 0.7],
@@ -89,20 +89,20 @@ describe('a query [ROLL-10]', () => {
     ['an error', { empty: 'pass' }, { status: 'error', errorType: 'bad_data' }, 'unknown', null],
     ['a login page', { empty: 'pass' }, '<html>', 'unknown', null],
     ['a huge result', {}, vector(...Array<string>(50_000).fill('0')), 'unknown', null],
-  ])('judges %s', async ([, more, body, answer, value]) => {
+  ])('a Prometheus gate judges a response with %s', async ([, more, body, answer, value]) => {
     const { url } = await serve(() => [200, body]);
     const keeper = keeperOf({ prometheus: url, query: 'x', max: 0.5, ...more });
     expect(await keeper.ask(question)).toMatchObject({ answer, value });
   });
 
-  test('keeps names and labels inside their strings', () => {
+  test('names and labels in a Prometheus query are escaped, so they cannot end their string', () => {
     const query = `x{a="{{cluster}}", b=~"{{ cluster }}-.*", c='{{labels.team}}'}`;
     expect(fillQuery(query, (name) => (name === 'cluster' ? 'kv.1' : `"'\\\n{{fleet}}`))).toBe(
       String.raw`x{a="kv.1", b=~"kv\u005c.1-.*", c='\u0022\u0027\u005c\u000a{{fleet}}'}`,
     );
   });
 
-  test('with a member is sent for each, and an equal one only once', async () => {
+  test('a Prometheus gate sends a {{member}} query once per member, and identical queries only once', async () => {
     const { url, requests } = await serve((body) => [200, vector(body.includes('n2') ? '1' : '0')]);
     const members = ['n1', 'n2'].map((member) => ({ member, host: 'm1' }));
     const each = keeperOf({ prometheus: `${url}/prom/`, query: 'x{m="{{member}}"}', max: 0 });
@@ -116,7 +116,7 @@ describe('a query [ROLL-10]', () => {
     ]);
   });
 
-  test('is unknown for a cluster that lacks its label, even if an empty result passes', async () => {
+  test('a Prometheus gate answers unknown if the cluster lacks a label in its query, even with empty: pass', async () => {
     const { url } = await serve(() => [200, vector()]);
     const gate = { prometheus: url, query: 'x{a="{{labels.env}}"}', max: 0, empty: 'pass' };
     expect(await keeperOf(gate).ask(question)).toMatchObject({ answer: 'unknown' });
@@ -128,12 +128,12 @@ describe('a query [ROLL-10]', () => {
     [{ query: 'x{a="{{clustr}}"}', max: 1 }, 'unknown placeholder'],
     [{ query: 'x' }, 'as its threshold'],
     [{ query: 'x', min: 2, max: 1 }, 'could never pass'],
-  ] as const)('%o is refused in the configuration', ([gate, message]) => {
+  ] as const)('the configuration refuses the Prometheus gate %o', ([gate, message]) => {
     expect(() => keeperOf({ prometheus: 'http://127.0.0.1', ...gate })).toThrow(message);
   });
 });
 
-test('a check asks the queries, and runs no command [ROLL-10]', async () => {
+test('the preflight check of gates sends their Prometheus queries, but runs no command [ROLL-10]', async () => {
   const { url } = await serve(() => [200, vector('1')]);
   const controlDir = directory();
   const query = (text: string, max: number) => ({ prometheus: url, query: text, max });
@@ -159,7 +159,7 @@ test('a check asks the queries, and runs no command [ROLL-10]', async () => {
   expect(existsSync(join(controlDir, 'ran'))).toBe(false);
 });
 
-describe('a webhook [ROLL-10]', () => {
+describe('a webhook gate [ROLL-10]', () => {
   test.for([
     [204, 'pass'],
     [412, 'fail'],
@@ -167,7 +167,7 @@ describe('a webhook [ROLL-10]', () => {
     [404, 'unknown'],
     [500, 'unknown'],
   ] as const)(
-    'that responds with %i says %s, and gets a signed question',
+    'a webhook gate that responds with %i counts as %s, and its request is signed',
     async ([status, answer]) => {
       const { url, requests } = await serve(() => [status, '']);
       const secretFile = join(directory(), 'secret');
@@ -181,7 +181,7 @@ describe('a webhook [ROLL-10]', () => {
     },
   );
 
-  test('that is silent or down is unknown, and its address is not named', async () => {
+  test('a webhook gate that times out or is down counts as unknown, and the reason omits its URL', async () => {
     const { url, close } = await serve(() => null);
     const keeper = keeperOf({ webhook: url, timeoutSeconds: 1 });
     const unknown = (reason: string) => ({ answer: 'unknown', value: null, reason });
@@ -193,20 +193,20 @@ describe('a webhook [ROLL-10]', () => {
   });
 });
 
-describe('a command [ROLL-10]', () => {
+describe('a command gate [ROLL-10]', () => {
   test.for([
     ['exit 0', 'pass'],
     ['exit 1', 'fail'],
     ['exit 2', 'unknown'],
     ['kill $$', 'unknown'],
     ['sleep 9', 'unknown'],
-  ] as const)('"%s" says %s, and its output stays private', async ([script, answer]) => {
+  ] as const)('the gate "%s" counts as %s and hides its output', async ([script, answer]) => {
     const gate = { exec: ['sh', '-c', `echo secret >&2; ${script}`], timeoutSeconds: 1 };
     const given = await keeperOf(gate).ask(question);
     expect([given.answer, given.reason.includes('secret')]).toEqual([answer, false]);
   });
 
-  test('gets the question as text', async () => {
+  test('a command gate gets the request in environment variables and as JSON on stdin', async () => {
     const file = join(directory(), 'seen');
     const script =
       'echo "$QUORUMSHIFT_CLUSTER $QUORUMSHIFT_MEMBER $QUORUMSHIFT_GATE_ID" > "$0"; cat >> "$0"';
@@ -215,7 +215,7 @@ describe('a command [ROLL-10]', () => {
     expect([names, JSON.parse(json)]).toEqual(['kv.1 n1 id-1', { ...question, member: 'n1' }]);
   });
 
-  test('that is missing, or a gate that is not defined, is unknown', async () => {
+  test('a gate whose command is missing reports ENOENT, and an undefined gate counts as unknown', async () => {
     const keeper = keeperOf({ exec: ['/missing/program'] });
     expect((await keeper.ask(question)).reason).toBe('the command cannot be started (ENOENT)');
     expect((await keeper.ask({ ...question, gate: 'constructor' })).answer).toBe('unknown');

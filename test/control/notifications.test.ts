@@ -14,7 +14,7 @@ import { withStore } from './open-store.ts';
 
 const notice = { kind: 'failed', subject: 'cluster/kv', text: 'n2: the probe failed' };
 
-/** Sends by `given` for as long as `work` takes; what it logs. */
+/** Runs a sender with the configuration `given` during `work`, which gets the sender's log. */
 async function sending(
   store: ControlStore,
   given: object,
@@ -38,7 +38,7 @@ async function sending(
   }
 }
 
-/** A webhook that answers these, then 204. */
+/** Starts a webhook that responds with these statuses, and then with 204. */
 async function webhook(
   answers: number[],
   work: (url: string, got: readonly unknown[]) => Promise<void>,
@@ -63,7 +63,7 @@ async function webhook(
 }
 
 describe('notifications', () => {
-  test('that quote a user cannot mention a channel, disguise a link or steer a terminal [OPS-18]', () =>
+  test('a user’s text in a notification cannot mention a channel, disguise a link or control a terminal [OPS-18]', () =>
     withStore((store) =>
       webhook([], async (url, got) => {
         const own = 'ann@here.example says: quorumshift status <replica>';
@@ -80,7 +80,7 @@ describe('notifications', () => {
       }),
     ));
 
-  test('reach a hook once each, on its standard input', () =>
+  test('each notification reaches the notification hook once, on its standard input', () =>
     withStore(async (store, controlDir) => {
       const file = join(controlDir, 'got');
       await store.notices.put({ ...notice, id: 'a' });
@@ -100,7 +100,7 @@ describe('notifications', () => {
       });
     }));
 
-  test('run a hook with its own variables, and without Quorumshift’s credentials', () =>
+  test('the notification hook inherits its own variables, but not Quorumshift’s credentials', () =>
     withStore(async (store) => {
       const names = ['TEMPORAL_API_KEY', 'QUORUMSHIFT_API_TOKEN', 'PGSSLPASSWORD', 'PAGER_TOKEN'];
       for (const name of names) process.env[name] = name;
@@ -112,7 +112,7 @@ describe('notifications', () => {
       });
     }));
 
-  test('that a webhook refuses are sent again, also by another process, until it accepts them', () =>
+  test('a notification that a webhook rejects is retried until accepted, even by another sender', () =>
     withStore((store) =>
       webhook([500, 503], async (webhookUrl, got) => {
         await store.notices.put({ ...notice, id: 'a' });
@@ -135,7 +135,7 @@ describe('notifications', () => {
     ],
     ['that hangs', ['sh', '-c', 'sleep 60 & wait'], /did not exit within 3000 ms/],
     ['that does not exist', ['/no/such/hook'], /ENOENT/],
-  ])('name a hook %s, which does not stop the next notification', (_what, exec, says) =>
+  ])('a notification hook %s is logged, and the next one is still tried', (_what, exec, says) =>
     withStore(async (store) => {
       await store.notices.put({ ...notice, id: 'a' });
       await store.notices.put({ ...notice, id: 'b' });

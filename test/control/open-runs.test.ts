@@ -26,7 +26,7 @@ async function restore(store: ControlStore, controlDir: string, name: string) {
   };
 }
 
-test.each(['952c719', 'd4cdd9c'])('the runs that %s left open can still be read', (commit) =>
+test.each(['952c719', 'd4cdd9c'])('open runs stored by commit %s can still be read', (commit) =>
   withStore(async (store, controlDir) => {
     const phaseOf = await restore(store, controlDir, `open-runs-${commit}`);
     const kindsOf = async (id: string) => (await store.runs.withId(id)).map(({ run }) => run?.kind);
@@ -41,7 +41,7 @@ test.each(['952c719', 'd4cdd9c'])('the runs that %s left open can still be read'
   }),
 );
 
-test('the reports that d4cdd9c has stored can still be read [OPS-27]', () =>
+test('reports stored by commit d4cdd9c can still be read [OPS-27]', () =>
   withStore(async (store, controlDir) => {
     await restore(store, controlDir, 'open-runs-d4cdd9c');
     const reports = await Promise.all(
@@ -55,7 +55,7 @@ test('the reports that d4cdd9c has stored can still be read [OPS-27]', () =>
     ]);
   }));
 
-test('the signed runs that d4cdd9c left open can still be read', () =>
+test('open signed runs stored by commit d4cdd9c can still be read', () =>
   withStore(async (store, controlDir) => {
     const phaseOf = await restore(store, controlDir, 'signed-runs-d4cdd9c');
     expect(await store.runs.withId('r-signed')).toMatchObject([{ run: { kind: 'cluster' } }]);

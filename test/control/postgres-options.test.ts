@@ -1,4 +1,4 @@
-/** libpq's options and variables, beside a real `psql`. */
+/** Compares our handling of libpq's options and variables with a real `psql`. */
 import { execFile, execFileSync } from 'node:child_process';
 import { appendFileSync, chownSync, cpSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,10 +11,10 @@ import { messageOf } from '../../core/errors.ts';
 import { PostgresServer } from '../setup/postgres-server.ts';
 import { missing, toolchains } from '../setup/toolchain.ts';
 
-/** In these, `@name` stands for a file of the test. */
+/** In a value, `@name` stands for a file of the test. */
 type Variables = Readonly<Record<string, string>>;
 
-/** Says how the session is protected, and what it has been given. */
+/** Returns the session's TLS version, client certificate and settings. */
 const question = `SELECT concat_ws(' ', coalesce(version, 'plain'), client_dn,
     nullif(nullif(current_setting('application_name'), 'psql'), 'quorumshift'),
     nullif(current_setting('work_mem'), '4MB')) AS seen
@@ -22,7 +22,7 @@ const question = `SELECT concat_ws(' ', coalesce(version, 'plain'), client_dn,
 
 const tls = 'TLSv1.3';
 
-/** The server's certificate names the first and the last. The last is not one of loopback. */
+/** The server's certificate names the first and the last. The last is not a loopback address. */
 const [named, unnamed, remote] = ['localhost', '127.0.0.1', '0.0.0.0'];
 
 const certificates = `
@@ -57,7 +57,7 @@ describe.skipIf(missing('postgres') || missing('openssl'))('a connection to Post
 
   afterAll(() => server.close());
 
-  /** Each returns what the server sees, or `refused: ` and why. */
+  /** Each client returns what the server sees, or `refused: ` and the reason. */
   function clients(place: string, variables: Variables) {
     const inFiles = (text: string): string => text.replaceAll('@', `${server.directory}/`);
     const url = `postgres://${server.user}@${inFiles(place).replace('/', `:${server.port}/`)}`;
@@ -101,7 +101,7 @@ describe.skipIf(missing('postgres') || missing('openssl'))('a connection to Post
     [`${named}/db?options=-c%20work_mem%3D1MB&connect_timeout=9&keepalives=0`, {}, `${tls} 1MB`],
     [`${named}/db?target_session_attrs=read-write&gssencmode=disable`, {}, tls],
     [`${named}/db?target_session_attrs=primary`, {}, tls],
-  ])('%s with %j is made as by psql', async (place, variables, seen) => {
+  ])('the store connects to %s with %j just as psql does', async (place, variables, seen) => {
     const { ours, psql } = clients(place, variables);
     expect([await ours(), await psql()]).toEqual([seen, seen]);
   });
@@ -126,7 +126,7 @@ describe.skipIf(missing('postgres') || missing('openssl'))('a connection to Post
     [`${named}/db`, { PGSERVICE: 'absent' }, 'PGSERVICE is not supported'],
     [`${named}/db?target_session_attrs=read-write`, readOnly, 'target_session_attrs'],
     [`${named}/db?connect_timeout=soon`, {}, 'connect_timeout'],
-  ])('%s with %j is refused as by psql', async (place, variables, reason) => {
+  ])('the store and psql both refuse the URL %s with %j', async (place, variables, reason) => {
     const { ours, psql } = clients(place, variables);
     expect(await ours()).toMatch(new RegExp(`^refused: .*${reason}`));
     expect(await psql()).toMatch(/^refused: /);
@@ -141,7 +141,7 @@ describe.skipIf(missing('postgres') || missing('openssl'))('a connection to Post
     [`${named}/db?keepalives_count=3`, {}, '"keepalives_count" is not supported'],
     [`${named}/db`, { PGREQUIRESSL: '1' }, 'PGREQUIRESSL is not supported'],
     [`${named}/db`, { PGHOSTADDR: unnamed }, 'PGHOSTADDR is not supported'],
-  ])('%s with %j is refused, although psql makes it', async (place, variables, reason) => {
+  ])('the store refuses %s with %j, which psql accepts', async (place, variables, reason) => {
     const { ours, psql } = clients(place, variables);
     expect(await ours()).toMatch(new RegExp(`^refused: .*${reason}`));
     expect(await psql()).not.toMatch(/^refused: /);
@@ -155,7 +155,7 @@ describe.skipIf(missing('postgres') || missing('openssl'))('a connection to Post
     [`${named}/db?sslrootcert=system`, { SSL_CERT_FILE: '@ca.crt' }, /^TLS/],
     [`${named}/db?sslmode=require`, { PGSSLROOTCERT: 'system' }, /needs sslmode=verify-full/],
     [`${named}/db`, { PGREQUIREAUTH: 'scram-sha-256' }, /PGREQUIREAUTH is not supported/],
-  ])('%s with %j gives %s', async (place, variables, seen) => {
+  ])('connecting the store to %s with %j gives %s', async (place, variables, seen) => {
     expect(await clients(place, variables).ours()).toMatch(seen);
   });
 });

@@ -32,7 +32,7 @@ const read = (store: ControlStore, workflowId: string, id: string | null = null)
   findReport(store, { workflowId, id });
 
 describe('a run’s report [OPS-27]', () => {
-  test('names the people and the proofs of its own run, and sums up its members', () =>
+  test('a report names the starter, approvers and proofs of its own run only, and totals its members', () =>
     withSqlite(async (store) => {
       await log(store, 'cluster/kv', [
         ['old/1', 'start', 'somebody'],
@@ -72,7 +72,7 @@ describe('a run’s report [OPS-27]', () => {
       });
     }));
 
-  test('of a fleet has every member, also those of clusters without a report', () =>
+  test('a fleet’s report lists every member, even those of clusters that have no report', () =>
     withSqlite(async (store) => {
       const run = { fleet: 'f', rolloutId: 'r' };
       await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(5)) });
@@ -98,7 +98,7 @@ describe('a run’s report [OPS-27]', () => {
       ]);
     }));
 
-  test('names who has skipped a member or a cluster, and why', () =>
+  test('a report names who skipped a member or a cluster, and why', () =>
     withSqlite(async (store) => {
       const run = { fleet: 'f', rolloutId: 'r' };
       await store.rollouts.open({ ...run, snapshot: await store.snapshots.put(manyRollouts(2)) });
@@ -121,7 +121,7 @@ describe('a run’s report [OPS-27]', () => {
       expect(reportText(report)).toContain('\ndecided  bob skipped cluster c1: it retires\n');
     }));
 
-  test('stays text in CSV, even if a reason looks like a formula', () =>
+  test('a report in CSV escapes a reason that looks like a spreadsheet formula', () =>
     withSqlite(async (store) => {
       const reasons = ['=1+1', ' @SUM(A1)', 'a, "b"\nc', '-ü'];
       const members = reasons.map((reason, at) => member(`n${at}`, { reason }));
@@ -139,7 +139,7 @@ describe('a run’s report [OPS-27]', () => {
     }));
 
   onBothDatabases(missing('postgres'), (withStore) => {
-    test('is replaced only by a later end, and only the newest of a name are kept', () =>
+    test('a report is replaced only by one that ended later, and each cluster keeps only its newest reports', () =>
       withStore(async (store) => {
         await writeReport(store, 'cluster/other', ended);
         await writeReport(store, 'cluster/kv', { ...ended, outcome: 'abandoned', endedMs: 1 });

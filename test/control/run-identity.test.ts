@@ -41,7 +41,7 @@ const read = (store: ControlStore, id: string | null = null) =>
 
 describe('a run’s identity [OPS-27]', () => {
   onBothDatabases(missing('postgres'), (withStore) => {
-    test('a triggered run hides the previous report until it has its own, with the person', () =>
+    test('after a trigger, the report is unfinished until the new run ends, and then names who triggered it', () =>
       withStore(async (store) => {
         const unfinished = { code: 'report.unfinished', details: { id: second } };
         const endFirst = await begin(store, first, 'weekly');
@@ -57,7 +57,7 @@ describe('a run’s identity [OPS-27]', () => {
         );
       }));
 
-    test('a run that a freeze skips is the newest, has the reason, and is counted', () =>
+    test('a scheduled run that a freeze skips gets the newest report, with the reason, and counts as a skip', () =>
       withStore(async (store) => {
         const end = await begin(store, first, 'weekly');
         await end();
@@ -71,7 +71,7 @@ describe('a run’s identity [OPS-27]', () => {
         expect([...(await store.origins.skips())]).toEqual([['weekly', 1]]);
       }));
 
-    test('a schedule lists only its own runs of a fleet, also those of an earlier release', () =>
+    test('a schedule lists only its own runs of a fleet, including those of an earlier release', () =>
       withStore(async (store) => {
         await begin(store, first, 'old', true);
         await begin(store, second, 'new');
@@ -80,7 +80,7 @@ describe('a run’s identity [OPS-27]', () => {
         expect([await idsOf('old'), await idsOf('new')]).toEqual([[first], [second]]);
       }));
 
-    test('a cluster’s own rollout is its last result, and says if it had nothing to do', () =>
+    test('a cluster’s own rollout becomes its last result, which shows if there was nothing to do', () =>
       withStore(async (store) => {
         const members = [{ ...member, outcome: 'unchanged' }];
         await store.origins.noteReason({ subject: 'cluster/kv', id: 'r', reason: 'a\0test' });
@@ -95,7 +95,7 @@ describe('a run’s identity [OPS-27]', () => {
         expect(await store.reports.recent({ limit: 5 })).toMatchObject([{ id: 'r' }]);
       }));
 
-    test('the last notification of a run waits for its report, and has its outcome and totals', () =>
+    test('a run’s last notification waits for the report, and includes the outcome and totals', () =>
       withStore(async (store) => {
         const notice = { kind: 'ended', subject: 'fleet/f', text: '', runId: first };
         const end = await begin(store, first, 'weekly');

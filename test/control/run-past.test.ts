@@ -60,7 +60,7 @@ test.each([
   ['cluster/kv', 'start cluster.abandon!', ['r1 abandoned']],
   ['fleet/f', 'stop:bob start pause', ['r1 stopped:bob paused:ann']],
   ['fleet/f', 'start fleet.stop!', ['r1 stopped:ann']],
-])('the lines of %s, "%s", leave %j', (subject, story, pasts) => {
+])('for %s, the audit lines "%s" yield the runs %j', (subject, story, pasts) => {
   expect(pastsOf(subject, story)).toEqual(pasts);
 });
 
@@ -72,7 +72,7 @@ test.each([
   ['keep-pause abandon end', 1],
   ['keep-pause end', 0],
   ['keep-pause start pause resume refuse-start', 1],
-])('after "%s", %i pauses stand [OPS-20]', (story, count) => {
+])('after the audit lines "%s", %i pauses are in force [OPS-20]', (story, count) => {
   const subject = 'cluster/kv';
   const lines = `start ${story}`.split(' ').map((action, i): AuditLine => {
     const key = { 'keep-pause': 'kept/o1', pause: 'pause/o1' }[action] ?? `${i}`;
@@ -85,7 +85,7 @@ test.each([
   );
 });
 
-/** A subject's lines from the simulator, and what c980ecb has read after each of them. */
+/** A subject's audit lines from the simulator, and what commit c980ecb read after each line. */
 interface Story {
   readonly lines: readonly AuditLine[];
   readonly read: readonly Read[];
@@ -101,7 +101,7 @@ const moments = (JSON.parse(bytes.toString()) as Story[]).flatMap(({ lines, read
   read.map((one, i) => ({ lines: lines.slice(0, i + 1), ...one })),
 );
 
-test('runs are read as c980ecb has read them [OPS-20]', () => {
+test('recorded audit lines yield the same runs as they did at commit c980ecb [OPS-20]', () => {
   expect(moments.length).toBeGreaterThan(300);
   for (const { lines, pasts } of moments)
     expect(pasts).toMatchObject(
@@ -111,7 +111,7 @@ test('runs are read as c980ecb has read them [OPS-20]', () => {
     );
 });
 
-test('the holds and abandons that c980ecb has read keep their printed ids [OPS-20]', () => {
+test('holds and abandons in recorded audit lines keep the ids that commit c980ecb printed [OPS-20]', () => {
   const textOf = (hold: PlainHold | Decision): string => `${hold.by} ${hold.kind} ${hold.id}`;
   for (const { lines, pasts, kept } of moments) {
     const subject = lines[0]?.subject ?? '';
@@ -132,7 +132,7 @@ test('the holds and abandons that c980ecb has read keep their printed ids [OPS-2
   }
 });
 
-test('a run that is started again keeps its first start', () => {
+test('a run that is started again keeps the time, author and digest of its first start', () => {
   const lines = ['ann', 'bob'].map((by, i) => ({
     seq: i + 1,
     id: `cluster/kv/r1/${i}`,

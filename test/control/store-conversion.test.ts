@@ -29,7 +29,7 @@ function headerOf(file: string): unknown {
   return JSON.parse(readFileSync(file, 'utf8').split('\n')[0] ?? '');
 }
 
-/** Makes it a store of version 5, which lacks some columns and tables. */
+/** Turns the store into one of version 5, which lacks some columns and tables. */
 async function setBack(store: ControlStore): Promise<Earlier> {
   const { controlDir, postgres } = locationOf(store.controlDir);
   await store.tokens.create(token);
@@ -63,7 +63,7 @@ async function setBack(store: ControlStore): Promise<Earlier> {
 
 describe('the store of an earlier release [OPS-23]', () => {
   onBothDatabases(missing('postgres'), (withStore) => {
-    test('is converted by the first command that writes, and by none that reads', () =>
+    test('an old store is backed up and converted by the first command that writes, and by none that reads', () =>
       withStore(async (store, controlDir) => {
         const { database, saved, run } = await setBack(store);
         const backup = `${controlDir}.jsonl`;
@@ -81,7 +81,7 @@ describe('the store of an earlier release [OPS-23]', () => {
         expect(statSync(join(controlDir, name)).mode & 0o777).toBe(0o600);
       }));
 
-    test('is read while a dump runs, and while the running release makes a change', () =>
+    test('an old store can be read during a dump, and while the running release changes it', () =>
       withStore(async (store, controlDir) => {
         const { database } = await setBack(store);
         const { postgres } = locationOf(controlDir);
@@ -99,7 +99,7 @@ describe('the store of an earlier release [OPS-23]', () => {
         });
       }));
 
-    test('shows every column of a converted store', () =>
+    test('before its conversion, an old store can be queried for every column of the current schema', () =>
       withStore(async (store, controlDir) => {
         const { database } = await setBack(store);
         const columns = Object.keys(tableKeys).flatMap((table) =>
@@ -113,7 +113,7 @@ describe('the store of an earlier release [OPS-23]', () => {
         expect(columns.toSorted()).toEqual(stored.toSorted());
       }));
 
-    test('is backed up once if two services start together', () =>
+    test('when two services open an old store at once, it is backed up only once', () =>
       withStore(async (store, controlDir) => {
         const { database, saved } = await setBack(store);
         const services = await Promise.all([openAgain(controlDir), openAgain(controlDir)]);
@@ -121,7 +121,7 @@ describe('the store of an earlier release [OPS-23]', () => {
         expect([database.version(), saved()]).toMatchObject([currentVersion, [{ schema: 5 }]]);
       }));
 
-    test('accepts a freeze and a revocation without a conversion if no backup can be saved', () =>
+    test('if no backup can be saved, an old store stays unconverted but accepts a freeze and a revocation', () =>
       withStore(async (store, controlDir) => {
         const { database } = await setBack(store);
         const absent = join(controlDir, 'absent');

@@ -25,7 +25,7 @@ import {
 const golden = 'test/golden/control';
 const token = { role: 'admin', createdBy: 'alice', expiresAt: null } as const;
 
-/** Of the token and the pinned configuration in the golden files. */
+/** The token's secret and the pinned configuration's digest in the golden files. */
 const goldenSecret = `qs_${'a'.repeat(43)}`;
 const goldenSnapshot = '1cfc43e592f898effe89d9d7e8674c54a4fc390b48819af6ad634e78a1f63f67';
 const goldenPause = {
@@ -90,7 +90,7 @@ function commandsOf(location: { readonly controlDir: string }) {
 }
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
-  'a SQLite store of version %i opens with all that it holds',
+  'a SQLite store of version %i opens with all its data',
   (version) =>
     withSqlite(async (_, beside) => {
       const controlDir = unpack(beside, version);
@@ -106,7 +106,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
 );
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
-  'a command sees all of a store of version %i [OPS-23]',
+  'a command reads all the data in a store of version %i [OPS-23]',
   (version) =>
     withSqlite(async (_, beside) => {
       const store = await openControlStore({ controlDir: unpack(beside, version), create: false });
@@ -116,7 +116,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
 );
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('a restore revives no token, and the audit log says what was lost', () =>
+  test('a restore suspends every token until it is confirmed, and the audit log reports the lost lines', () =>
     withStore((old, oldDir) =>
       withStore(async (store, controlDir) => {
         const file = join(oldDir, 'backup');
@@ -130,7 +130,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
         expect(statSync(file).mode & 0o777).toBe(0o600);
         await old.tokens.revoke('leaked');
         for (const id of ['lost', 'lost too']) await old.audit.append(auditFact(id));
-        // The database is gone, and the machine that wrote those lines is not.
+        // The database is lost, but the machine that wrote those lines still has its audit head.
         const witness = await openControlStore({ ...locationOf(controlDir), controlDir: oldDir });
         onTestFinished(() => witness.close());
         if (!store.isShared) {
@@ -157,7 +157,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       }),
     ));
 
-  test('a backup of format 1 is restored, but not a damaged one, nor over anything', () =>
+  test('a backup of format 1 is restored, unless it is damaged or the store is not empty', () =>
     withStore(async (store, controlDir) => {
       const restore = (file: string) => store.copies.restore({ file, by: 'alice', reason: '' });
       const file = `${golden}/backup-1.jsonl`;
@@ -180,7 +180,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await expect(store.copies.backup(damaged)).rejects.toThrow('it exists');
     }));
 
-  test('a database that was set back takes no change until that is recorded, each time', () =>
+  test('each time the database loses its newest audit lines, it refuses changes until restore --in-place', () =>
     withStore(async (store, controlDir) => {
       const { secret } = await store.tokens.create({ ...token, name: 'ci' });
       for (const id of ['a', 'b', 'c']) await store.audit.append(auditFact(id));
@@ -199,7 +199,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
 describe.skipIf(missing('postgres'))('a move to PostgreSQL', () => {
   const { withStore } = postgresStores();
 
-  test('carries everything, and no process can use the old store afterwards', () =>
+  test('move-store copies all data to PostgreSQL, and no process can use the SQLite store afterwards', () =>
     withStore(async (_, beside) => {
       const location = { ...locationOf(beside), controlDir: unpack(beside, 3) };
       const { controlDir } = location;
@@ -216,7 +216,7 @@ describe.skipIf(missing('postgres'))('a move to PostgreSQL', () => {
       await store.close();
     }));
 
-  test('is repeated after an interruption, and refused if the database holds another store', () =>
+  test('an interrupted move to PostgreSQL can be repeated, unless the database holds different data', () =>
     withStore(async (_, beside) => {
       const location = { ...locationOf(beside), controlDir: unpack(beside, 2) };
       const takeOver = async () => {

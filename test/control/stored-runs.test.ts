@@ -13,7 +13,7 @@ import { missing } from '../setup/toolchain.ts';
 import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('the soaks and requests that 0.16.0 has stored are read whole', () =>
+  test('soaks and requests stored by 0.16.0 are read without loss', () =>
     withStore(async ({ runs }) => {
       const text = readFileSync('test/golden/control/kept-runs-0.16.0.jsonl', 'utf8');
       const lines = text.trimEnd().split('\n');
@@ -27,7 +27,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       }
     }));
 
-  test('a late attempt replaces no newer decision', () =>
+  test('a delayed write of a stored run does not replace a newer version', () =>
     withStore(async ({ runs }) => {
       const name = { subject: 'fleet/f', id: 'r1' };
       const common = {
@@ -43,7 +43,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await runs.withId('r1')).toEqual([{ ...name, version: 1_800_000_000_002, run }]);
     }));
 
-  test('a fleet has an abandoned part if its cluster has not seen a member’s abandon [AUTH-1]', () =>
+  test('a fleet’s decisions include a member’s abandon until its cluster has stored a newer state [AUTH-1]', () =>
     withStore(async (store) => {
       const [input] = manyRollouts(1);
       if (input === undefined) throw new Error('no rollout');
@@ -78,7 +78,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await hasPart()).toBe(false);
     }));
 
-  test('an open fleet lists the clusters that it would continue, over several pages', () =>
+  test('an open fleet rollout with 130 clusters lists exactly those that a resume would continue', () =>
     withStore(async (store) => {
       const inputs = manyRollouts(130);
       const id = inputs[0]?.rolloutId ?? '';
@@ -116,7 +116,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       ]);
     }));
 
-  test('the start line of an earlier release refuses another policy [OPS-17]', () =>
+  test('a changed policy is detected by comparing it with the start line of an earlier release [OPS-17]', () =>
     withStore(async (store) => {
       const [input] = manyRollouts(1);
       if (input === undefined) throw new Error('no rollout');
