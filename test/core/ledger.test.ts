@@ -75,7 +75,7 @@ const deliveries = records.chain((all) => {
     .map((sent) => ({ all, sent }));
 });
 
-test('the same decisions stand in any order, with repeats, and with any one copy lost', () => {
+test('ledger copies agree on the decisions in force despite reordering, duplicates and one lost copy', () => {
   fc.assert(
     fc.property(deliveries, fc.nat(2), ({ all, sent }, lost) => {
       const copies = [0, 1, 2].map((n) => {
@@ -99,7 +99,7 @@ test('the same decisions stand in any order, with repeats, and with any one copy
   );
 });
 
-test('a merge gives the same ledger in any order, and a late copy adds nothing to it', () => {
+test('merging records gives the same ledger in any order, and a late duplicate adds nothing', () => {
   fc.assert(
     fc.property(deliveries, ({ all, sent }) => {
       const ledger = sent.reduce((known, { record }) => merged(known, [record]), [] as Ledger);

@@ -41,7 +41,7 @@ test.each<[RunAnswers, Cause | null]>([
   [{ subject: cluster, workflow: terminated, stored: { ...open, endedMs: 4 } }, 'terminated'],
   [{ subject: cluster, workflow: terminated, stored: { ...open, endedMs: 5 } }, null],
   [{ subject: cluster, workflow: rolledBack, stored: open }, null],
-])('%j is interrupted as %s', (run, cause) => {
+])('the run %j has the cause of interruption %s', (run, cause) => {
   expect(causeOf(run)).toBe(cause);
 });
 
@@ -61,7 +61,7 @@ const noMember = 'no workflow runs for kv/n2';
 
 test.each<[string, string, RunAnswers[], string[], string | null]>([
   [
-    'an abandon that its running workflow is still recording',
+    'an abandon is shown without a next command while its workflow is still recording it',
     cluster,
     [
       {
@@ -73,7 +73,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     null,
   ],
   [
-    'a running member in transition does not ask to undo its cluster’s abandon',
+    'a running member of an abandoned cluster gets no advice to undo the abandon',
     member,
     [
       { ...running(member), record },
@@ -94,49 +94,49 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     null,
   ],
   [
-    'a lost member of a cluster that has ended',
+    'a member without a workflow is resumed directly if its cluster’s rollout has ended',
     cluster,
     [{ subject: cluster, workflow: rolledBack }, { ...lostMember, stored: open }, failed(sibling)],
     [noMember],
     'resume kv/n2 --if-interrupted',
   ],
   [
-    'a lost member beside a failed one, in a paused cluster',
+    'a paused cluster with a failed member and one without a workflow is advised to lift the pause',
     fleet,
     [running(fleet), running(cluster, { holds: [pause('bob')] }), lostMember, failed(sibling)],
     [noMember, 'bob paused cluster kv'],
     `cluster resume kv --lift ${pause('bob').id}`,
   ],
   [
-    'a lost member beside a failed one that is paused',
+    'a member without a workflow is resumed before a sibling that has failed and is paused',
     cluster,
     [running(cluster), { ...lostMember, stored: open }, failed(sibling, pause('bob', sibling))],
     [noMember, 'bob paused kv/n1'],
     'resume kv/n2 --if-interrupted',
   ],
   [
-    'a run without any answer still has its parents',
+    'a member that no source knows still shows its cluster’s pause',
     member,
     [running(cluster, { holds: [pause('bob')] })],
     ['bob paused cluster kv'],
     `cluster resume kv --lift ${pause('bob').id}`,
   ],
   [
-    'the first answer about a run counts',
+    'if a run is reported twice, only the first report counts',
     member,
     [running(member), running(member, { holds: [pause('bob', member)] })],
     [],
     null,
   ],
   [
-    'a member that has not begun does not take its cluster’s cause',
+    'a member that has not begun is not shown as interrupted when its cluster is',
     member,
     [{ subject: member, workflow: null, record: { migration: 'unbegun' } }, lostCluster],
     ['no workflow runs for cluster kv'],
     null,
   ],
   [
-    'a terminated cluster that the store lacks',
+    'a terminated cluster that the control store lacks needs the role approve to resume',
     cluster,
     [{ subject: cluster, workflow: terminated, stored: null }],
     [
@@ -148,7 +148,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
     'cluster resume kv --if-interrupted',
   ],
   [
-    'a hold is shown once, although the store and a report have it [OPS-20]',
+    'a hold is shown once, although both the store and a report have it [OPS-20]',
     cluster,
     [
       {
@@ -172,7 +172,7 @@ test.each<[string, string, RunAnswers[], string[], string | null]>([
   expect(situation.next?.command ?? null).toBe(next && `quorumshift ${next}`);
 });
 
-test('a resume names what it has undone and lifted', () => {
+test('the answer to a resume names the abandon that it undid and the pause that it lifted', () => {
   const lifted = [
     { ...abandon, kind: 'abandoned', subject: cluster, id: 'a' },
     { ...pause('bob'), subject: member, id: 'b' },
@@ -185,7 +185,7 @@ test('a resume names what it has undone and lifted', () => {
   ]);
 });
 
-test('an abandon is the cause even if its author is shown elsewhere', () => {
+test('a status says that a run was abandoned even if its list of holds is omitted', () => {
   const runs = [{ ...lostCluster, stored: { ...open, abandon } }];
   expect(situationTexts({ ...situationOf({ subject: cluster, runs }), holds: [] })).toEqual([
     'it has left no node down',
@@ -194,7 +194,7 @@ test('an abandon is the cause even if its author is shown elsewhere', () => {
   ]);
 });
 
-test('a machine that the cluster wants queried is queried even if its migration answers', () => {
+test('a cluster’s request to query a member’s machine is kept even if that migration answers', () => {
   const own = { subject: 'replica/kv/n1', holds: [], isDown: false };
   const status = { accounts: [{ subject: own.subject, ask: 'm1' }] };
   const migrations = [{ run: 'running', status: { accounts: [own] } }];

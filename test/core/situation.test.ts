@@ -48,7 +48,7 @@ function recorded(migration: 'in-transition' | 'open' | 'ended', holds: Hold[] =
   return { subject: member, workflow: null, record };
 }
 
-/** The first run is the one that is asked about. */
+/** In each row, the status is requested for the first run. */
 const rows: [string, RunAnswers[], string[], string | null][] = [
   ['a calm run', [running(fleet)], [], null],
   ['an ended run', [lost(fleet, { endedMs: 9, holds: [stop] })], [], null],
@@ -211,13 +211,13 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
   ],
 ];
 
-test.each(rows)('%s', (_name, runs, texts, next) => {
+test.each(rows)('the status of %s has the expected text and advice', (_name, runs, texts, next) => {
   const situation = situationOf({ subject: runs[0]?.subject ?? '', runs });
   expect(situationTexts(situation)).toEqual(texts);
   expect(situation.next?.command ?? null).toBe(next && `quorumshift ${next}`);
 });
 
-test('a repeated request has the same id, and another request in the same words has another', () => {
+test('a repeated request gets the same decision id, and a new request with the same text gets another', () => {
   const idOf = (operationId: string, atMs: number): string =>
     decisionOf('stopped', fleet, { by: 'ann', operationId, atMs }).id;
   expect(idOf('o1', 2)).toBe(idOf('o1', 1));
@@ -231,7 +231,7 @@ test.each([
   ['probe', false, 'in-transition', true],
   ['soak', undefined, 'open', false],
 ] as const)(
-  'a record in phase %s (process running: %s) shows whether the node is down',
+  'a record in phase %s (process running: %s) tells whether the node is down',
   (phase, hasProcess, migration, isDown) => {
     const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record: view(phase) };
     const given = { ...placed, ...(hasProcess !== undefined && { hasProcess }) };
@@ -243,7 +243,7 @@ test.each([
   [true, false],
   [undefined, true],
 ])(
-  'a rollback after a failed stop (process running: %s) shows whether the node is down',
+  'after a failed stop, a node counts as down unless its process runs (process running: %s)',
   (hasProcess, isDown) => {
     const record = { ...view('discard'), isUnstopped: true };
     const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record };
@@ -252,7 +252,7 @@ test.each([
   },
 );
 
-test('an interrupted run offers a resume, unless its parent continues it', () => {
+test('an interrupted run offers a resume, unless its running fleet will continue it', () => {
   const offered = (...runs: RunAnswers[]): unknown => {
     const situation = situationOf({ subject: cluster, runs });
     const interruption = interruptionIn(situation, 'lost');
@@ -266,12 +266,12 @@ test.each([
   [null, 'accepted'],
   ['nothing', 'changed nothing, because that was done already'],
   ['resumed', 'accepted\nit retries what failed; no pause was lifted'],
-] as const)('the answer to a request with the result %s says what was done', (did, text) => {
+] as const)('a request with the result %s prints what was done', (did, text) => {
   const resumed = did && { did, lifted: [], holds: [], down: [], unchecked: [], store: null };
   expect(acceptedText({ fresh: true, ...(resumed && { resumed }) })).toBe(text);
 });
 
-test('a resume that a stop has kept from its run does not claim that it was done', () => {
+test('a resume that an emergency stop blocks reports that nothing changed, and names the stop', () => {
   const holds = [{ subject: fleet, kind: 'stopped', id: 'a', by: 'ann', reason: 'fire' }] as const;
   const nodes = { down: [], unchecked: [] };
   const resumed = { did: 'nothing', lifted: [], holds, ...nodes, store: null } as const;

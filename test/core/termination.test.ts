@@ -22,14 +22,14 @@ function said(subject: string, ...runs: RunAnswers[]): string[] {
   return situationTexts(situationOf({ subject, runs }));
 }
 
-test.each([cluster, member])('the status of %s names the workflow that was terminated', (name) => {
+test.each([cluster, member])('the status of %s says who terminated the cluster', (name) => {
   expect(said(name, ofCluster, stopped)).toEqual([
     'kv/n2 is down',
     `the workflow of cluster kv ${byAnn}`,
   ]);
 });
 
-test('a member that was terminated too has its own author', () => {
+test('if a cluster and its member were both terminated, the status names who terminated each', () => {
   const own = { ...workflow, termination: { by: 'bob@desk', reason: '' } };
   expect(
     said(cluster, ofCluster, { subject: member, workflow: own, record: { migration: 'open' } }),

@@ -26,19 +26,19 @@ test.each<[string, object, KnownRun, string]>([
   ['the run has ended', {}, { allowed: [], workflow: 'ended' }, 'settled'],
   ['no node needs it on its machine', { isOnMachines: false }, running([stop]), 'settled'],
   ['a node is down', { isOnMachines: false }, running([stop], ['kv/n2']), 'unconfirmed'],
-])('a queued stop is in the right state if %s', (_name, more, known, state) => {
+])('the page derives the state of a queued stop when %s', (_name, more, known, state) => {
   const hold = { id: stop.id, isOnMachines: true, wasSeen: false, ...more };
   expect(queuedState(hold, known)).toBe(state);
 });
 
-test('a resume has taken effect once a workflow answers without the holds that it named', () => {
+test('a resume counts as effective once the workflow answers without the holds that it named', () => {
   const sent = { action: 'resume', reason: '', form: { lift: [pause.id] } };
   const after = [running([pause]), silent([]), running([]), running([stop])];
   const effects = after.map((now) => hasTakenEffect(sent, running([pause]), now));
   expect(effects).toEqual([false, false, true, true]);
 });
 
-test('a stop has taken effect only if a new stop has its reason', () => {
+test('a stop request counts as effective only if a new stop with the same reason appears', () => {
   const effect = (reason: string, before: Hold[]) =>
     hasTakenEffect({ action: 'stop', reason }, running(before), running([stop]));
   expect([effect('errors', []), effect('another', []), effect('errors', [stop])]).toEqual([

@@ -102,7 +102,7 @@ describe('the view of a migration', () => {
     [at('ended', { stage: 'ended', outcome: 'finalized' }), 'finalized', '', null],
     [at('ended', { stage: 'ended', outcome: 'rolled-back' }, back), 'rolled-back', '', null],
     [at('copy', { stage: 'ended', outcome: 'abandoned' }), 'abandoned', '', null],
-  ])('in state %# has its headline, actions and next command', (state, headline, actions, next) => {
+  ])('migration view %# has its headline and actions', (state, headline, actions, next) => {
     const shown = seen(state);
     expect([shown.headline.state, shown.actions.join(' '), shown.next]).toEqual([
       headline,
@@ -111,7 +111,7 @@ describe('the view of a migration', () => {
     ]);
   });
 
-  test('of a paused copy is headed as paused, and predicts no end', () => {
+  test('the view of a paused copy says that it is paused, and estimates no remaining time', () => {
     const shown = seen(at('copy', { stands: ['paused'] }), {
       progress: { ...copying, paused: true },
     });
@@ -121,14 +121,14 @@ describe('the view of a migration', () => {
     });
   });
 
-  test('of a terminated run offers nothing, whatever its last status was', () => {
+  test('the view of a terminated migration offers no action, whatever its last status was', () => {
     expect(seen(at('swap', waits('approval')), { run: 'terminated' })).toMatchObject({
       headline: { state: 'terminated' },
       ...{ waiting: null, actions: [], next: null },
     });
   });
 
-  test('without a status has the reason, and the outcome of an ended run', () => {
+  test('if a migration’s status query fails, the view shows why, and the outcome if the run has ended', () => {
     const unanswered = { kind: 'timed-out', reason: 'it timed out' } as const;
     expect(seen(null, { unanswered })).toMatchObject({
       headline: { state: 'unknown' },
@@ -138,7 +138,7 @@ describe('the view of a migration', () => {
     expect(ended.headline.text).toBe('Rolled back');
   });
 
-  test('of a finished live migration has its own steps, with their times', () => {
+  test('the view of a finished live migration lists the live steps with their durations', () => {
     const state = at(firstPhase.live, {}, { mode: 'live' });
     let ms = nowMs;
     for (const did of ['mirror', 'validate', 'swap', 'probe', 'finalize'] as const) {
@@ -161,7 +161,7 @@ describe('the view of a migration', () => {
     );
   });
 
-  test('of a rollback shows no step that will not run', () => {
+  test('the view of a rollback lists no step that will not run', () => {
     const state = at('mirror', {}, { mode: 'live' });
     noteBeginning(state, 'mirror', nowMs);
     takeView(state, view('discard', { mode: 'live', ...back }), nowMs);
@@ -174,7 +174,7 @@ describe('the view of a migration', () => {
 
   const notStopped = ['mirror', 'replace', 'replace-back', 'rollback-validate', 'ended'];
   test.each(phaseNames.filter((phase) => !notStopped.includes(phase)))(
-    'in %s has one current step',
+    'the view of a migration in phase %s has exactly one current step',
     (phase) => {
       expect(seen(at(phase)).steps.filter(({ state }) => state === 'current')).toHaveLength(1);
     },
@@ -187,7 +187,7 @@ test.each([
   [{ bytesTotal: 0 }, '10 % of 100 entries, 1.0 KiB so far, 1.0 KiB/s'],
   [{ bytesTotal: 512 }, '10 % of 100 entries, 1.0 KiB so far, 1.0 KiB/s'],
   [{ bytesTotal: 0, entriesTotal: 0 }, '1.0 KiB so far, 1.0 KiB/s'],
-])('progress with %o claims only what is known', (more, text) => {
+])('the progress text for %o shows only the figures that are known', (more, text) => {
   expect(progressView({ ...copying, ...more }).text).toBe(text);
 });
 
@@ -209,23 +209,23 @@ test.each([
   [['target-lost', 'target-behind'], {}, /^quorumshift resume kv\/n1/],
   [['source-lost'], { instead: 'rollback' }, /^quorumshift rollback kv\/n1$/],
   [['source-lost', 'target-lost'], {}, /^quorumshift accept kv\/n1 <source-lost\|target-lost>$/],
-] as const)('with the choices %j and %j, next is %s [CUT-12]', (choices, more, next) => {
+] as const)('with the losses %j and %j, a status advises %s [CUT-12]', (choices, more, next) => {
   const waiting = { ...waits('failed').waiting, ...more };
   const state = at('soak', { waiting, problem: waiting, choices });
   expect(seen(state).next).toMatch(next);
   const run = 'running';
   const migrations = [{ ...state.input, run, status: replicaStatus(state), progress: null }];
   const ofRollout = clusterView({ run, status: clusterStatus(cluster(), nowMs), migrations }).next;
-  // Without a decision of its member, the rollout has its own advice.
+  // Unless the member needs an operator's decision, the rollout gives its own advice.
   expect(ofRollout === seen(state).next).toBe(!next.source.includes('resume'));
 });
 
-test('a paused migration says that its rollback waits', () => {
+test('the view of a paused migration says that its rollback waits for a resume', () => {
   const state = at('soak', { stands: ['paused'], rollback: asked, ...waits('paused') });
   expect(seen(state).waiting?.reason).toContain('nothing moves until you resume');
 });
 
-test('a rollout does not say that its sources are kept if a member has an alarm [DUAL-8]', () => {
+test('a rollout’s status shows a member’s alarm instead of saying that the sources are kept [DUAL-8]', () => {
   const state = member(at('soak', { alarms: ['rollback target lost: local:///a: it is full'] }));
   const run = 'running';
   const migrations = [

@@ -29,7 +29,7 @@ test.for([
   ['replica', 'approve', 'frozen', null],
   ['replica', 'rollback', 'paused', expect.stringContaining('the migration is paused')],
 ] as const)(
-  'the request %s %s under the hold "%s" has this reason to wait: %s [OPS-25]',
+  'a %s’s %s request under the hold "%s" waits for this reason: %s [OPS-25]',
   ([kind, request, hold, why]) => {
     const holds = hold === 'paused' || hold === 'stopped' ? [decisionBy(hold, subjects[kind])] : [];
     const run = {
@@ -46,7 +46,7 @@ test.for([
   ['cluster', 'replica/kv/n1', 'paused', null],
   ['cluster', 'cluster/kv', 'abandoned', null],
 ] as const)(
-  'the approval of a %s, while %s is %s, has this reason to wait: %s [OPS-25]',
+  'a %s’s approval, while %s is %s, waits for this reason: %s [OPS-25]',
   ([kind, subject, hold, why]) => {
     const holds = [{ id: 'h', subject, kind: hold, ...author }];
     const situation = { ...ownSituation([{ subject: subjects[kind] }]), holds };

@@ -79,7 +79,7 @@ describe('the view of a cluster', () => {
     ];
 
   test.each(rows)(
-    'that is %s has that headline, and offers the matching actions',
+    'the view of a cluster in the state %s has that headline and the matching actions',
     (headline, prepare, actions, next) => {
       const state = cluster({ approval: 'per-cluster' }, prepare);
       const action = state.stages.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
@@ -99,7 +99,7 @@ describe('the view of a cluster', () => {
     },
   );
 
-  test('that was abandoned does not claim that its members are as they last reported', () => {
+  test('the view of an abandoned cluster shows its members as independent, not in their last phase', () => {
     const state = cluster({}, (begun) => reports(begun, 'n2'));
     const status = { ...clusterStatus(state, nowMs), outcome: 'abandoned' };
     const { members } = clusterView({ run: 'completed', status, migrations: [] });
@@ -154,7 +154,7 @@ describe('the view of a fleet', () => {
   }
 
   test.for(['stopped', 'paused'] as const)(
-    'that is held (%#) says that its rollback waits',
+    'the view of a paused or stopped fleet says that its rollback waits for a resume (%#)',
     (held) => {
       const viewWith = (changes: Fields<FleetState>) =>
         fleetView({ run: 'running', status: statusAfter([...second, set(changes)]) });
@@ -229,7 +229,7 @@ describe('the view of a fleet', () => {
       '3 finalized',
       null,
     ],
-  ])('that is %s', (headline, steps, waves, counts, next) => {
+  ])('a fleet that is %s shows its waves and counts', (headline, steps, waves, counts, next) => {
     const view = fleetView({ run: 'running', status: statusAfter(steps) });
     const shown = view.waves.map((wave) => `${wave.isCurrent ? '*' : ''}${wave.headline.state}`);
     expect([
@@ -245,14 +245,14 @@ describe('the view of a fleet', () => {
     ]);
   });
 
-  test('that was abandoned does not claim that its clusters are as they last reported', () => {
+  test('the view of an abandoned fleet shows its waves and clusters as independent', () => {
     const status = statusAfter([...second, set({ outcome: 'abandoned' })]);
     const { waves } = fleetView({ run: 'completed', status });
     const shown = waves.flatMap((wave) => [wave, ...wave.clusters]);
     expect(shown.map(({ headline }) => headline.state)).toEqual(Array(4).fill('independent'));
   });
 
-  test("shows its policy's limit, until an operator has removed it", () => {
+  test('the view of a fleet shows the policy’s throttle until an operator removes it', () => {
     const limit = (steps: Parameters<typeof statusAfter>[0]) => {
       const status = statusAfter(steps);
       const replica = { ...status.policy.replica, bytesPerSecond: 1000 };
@@ -262,7 +262,7 @@ describe('the view of a fleet', () => {
     expect([limit([]), limit([set({ isLimitRemoved: true })])]).toEqual([1000, null]);
   });
 
-  test('names its skipped clusters without the store [ROLL-7]', () => {
+  test('the view of a fleet names its skipped clusters even without the control store [ROLL-7]', () => {
     const status = statusAfter([begin(0, 'soaked'), skipRest]);
     const skipped = { headline: { state: 'skipped' }, reason: 'an operator skipped it' };
     expect(fleetView({ run: 'completed', status }).waves[1]?.clusters).toMatchObject([
@@ -271,7 +271,7 @@ describe('the view of a fleet', () => {
     ]);
   });
 
-  test('names a cluster whose task keeps failing, but not one that is only slow [OPS-14]', () => {
+  test('the view of a fleet warns of a cluster whose workflow task keeps failing, but not of a slow one [OPS-14]', () => {
     const silent = { run: 'running', status: null, migrations: [] };
     const slow = { kind: 'timed-out', reason: 'it is slow' } as const;
     const stuck = {
@@ -291,7 +291,7 @@ describe('the view of a fleet', () => {
     expect(notes).toEqual(['cluster c1 does nothing, because its task keeps failing. Replace it']);
   });
 
-  test('that rolls back offers neither approve nor finalize', () => {
+  test('the view of a fleet that is rolling back offers neither approve nor finalize', () => {
     const status = statusAfter([begin(0, 'soaked'), set({ stands: ['rolled-back'] })]);
     expect(fleetView({ run: 'running', status }).actions).toEqual([
       'pause',
@@ -301,7 +301,7 @@ describe('the view of a fleet', () => {
     ]);
   });
 
-  test('names the clusters of each wave, with the states of their members', () => {
+  test('the view of a fleet lists each wave’s clusters with the states of their members', () => {
     const members = [{ member: 'n1', host: 'm1', source: uris }];
     const result = { outcome: 'finalized', reason: null };
     const pinned = listed.map(({ cluster }) => ({ cluster, members, result: null }));
