@@ -15,7 +15,7 @@ const threeFamilies = ['local', 'rocksdb', 'sqlite'];
 
 const requestMs = 15_000;
 
-/** Lines of the cluster's log that are kept in memory; its file has all. */
+/** How many lines of the cluster's log are kept in memory. The log file has all of them. */
 const recentLines = 400;
 
 export interface NodeStatus {
@@ -27,19 +27,19 @@ export interface NodeStatus {
 }
 
 export class KvCluster {
-  /** Of each node that is a member, its HTTP address. */
+  /** The HTTP address of each member. */
   nodes: readonly string[];
-  /** The first port of the cluster: node i has Raft at it + 2i - 2, HTTP on the next. */
+  /** The cluster's first port. Node i serves Raft on port + 2i - 2, and HTTP on the next port. */
   readonly port: number;
-  /** Holds everything of it, and `cluster.log`. */
+  /** The directory with the cluster's data and `cluster.log`. */
   readonly data: string;
   readonly #launcher: ChildProcess;
   readonly #file: WriteStream;
   #log: string[] = [];
   #snapshotsInstalled = 0;
-  /** The latest process of each name, "n1 host". */
+  /** The latest pid of each process, by names such as "n1 host". */
   readonly #pids = new Map<string, number>();
-  /** How often each has been started. */
+  /** How often each process has been started. */
   readonly #starts = new Map<string, number>();
 
   private constructor(
@@ -58,11 +58,11 @@ export class KvCluster {
 
   /**
    * Launches the example cluster in a temporary directory.
-   * @param families of each voter, the storage that it begins with
-   * @param trailingLogs entries that nodes keep after a snapshot; 0: hashicorp/raft's own
-   * @param electionTimeout such as "3s"; "0s": hashicorp/raft's own second
-   * @param spares nodes that run besides, and wait to be added
-   * @param checkout has the example, and the command of its storage hosts
+   * @param families the initial backend family of each voter
+   * @param trailingLogs entries that nodes keep after a snapshot; 0 is hashicorp/raft's default
+   * @param electionTimeout such as "3s"; "0s" is hashicorp/raft's default of one second
+   * @param spares how many more nodes run and wait to be added
+   * @param checkout the directory with the example and the command of its storage hosts
    */
   static async start({
     families = threeFamilies,
@@ -88,7 +88,7 @@ export class KvCluster {
     return this.nodes.flatMap((_, i) => [`n${i + 1} host`, `n${i + 1} node`]);
   }
 
-  /** Directory of a node, such as "n1": its host's sockets, and room for instances. */
+  /** The directory of a node such as "n1", for its storage host's sockets and its instances. */
   directory(node: string): string {
     return join(this.data, node);
   }
@@ -153,7 +153,7 @@ export class KvCluster {
     return answer?.status === 200;
   }
 
-  /** Adds the next spare node as a member that learns and does not vote. */
+  /** Adds the next spare node as a non-voting member. */
   async addLearner(): Promise<void> {
     const next = this.nodes.length;
     const body = this.#memberOf(next, false);
@@ -166,8 +166,8 @@ export class KvCluster {
   }
 
   /**
-   * Has the leader add itself: the configuration stays as it is, in an entry that must be committed
-   * all the same. True once it has been.
+   * Makes the leader add itself, which commits a configuration entry that changes nothing.
+   * Returns true once that entry is committed.
    */
   async changeNothing(leader: string): Promise<boolean> {
     const body = this.#memberOf(Number(leader.slice(1)) - 1, true);
@@ -187,7 +187,7 @@ export class KvCluster {
     return `http://127.0.0.1:${this.port + 2 * i + 1}`;
   }
 
-  /** What the node itself has applied. */
+  /** Returns the keys and values that this node has applied. */
   async local(node: string): Promise<Record<string, string>> {
     return (await (await fetch(`${node}/local`)).json()) as Record<string, string>;
   }
@@ -202,7 +202,7 @@ export class KvCluster {
     return code;
   }
 
-  /** Ends it, and removes its data. */
+  /** Stops the cluster, and removes its data. */
   async stop(): Promise<number | null> {
     const code = await this.end();
     await rm(this.data, { recursive: true, force: true });
