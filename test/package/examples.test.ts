@@ -17,7 +17,7 @@ import { compileOwnWorkflow, startOwnWorker } from './own-workflow.ts';
 
 const example = (name: string) => readFile(`examples/library/${name}.ts`, 'utf8');
 
-test('the guide and the README show the examples as they are', async () => {
+test('the library guide and the README quote the example programs verbatim', async () => {
   const guide = await readFile('docs/integrate/library.md', 'utf8');
   for (const name of [
     'migrate',
@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
       await expect(migrations.result({ cluster: 'kv', member })).rejects.toMatchObject(error);
   }
 
-  test('learns by a code why there is no result, through the API and directly', async () => {
+  test('asking for a missing or failed migration’s result gives the same error code via the API and Temporal', async () => {
     await expectNoResult('n1', { code: 'migration.not-found' });
     await plane.migrations.start({ ...requestFor('n1'), target: 'sqlite:///outside' });
     await expectNoResult('n1', {
@@ -93,7 +93,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
     );
   });
 
-  test('starts a migration, awaits it, and finds nothing to resume afterwards', async () => {
+  test('the migrate example finalizes a migration, and the resume example then has nothing to do', async () => {
     const { source, target } = requestFor('n1');
     const places = {
       'local://${data}/sandbox/local': source,
@@ -109,7 +109,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
   test.for([
     ['n2', 'has failed'],
     ['n3', 'was paused and terminated'],
-  ] as const)('resumes the cutover of %s, which %s [OPS-6]', async ([member, how]) => {
+  ] as const)('an example resumes the cutover of %s, which %s [OPS-6]', async ([member, how]) => {
     await fleet.breakProbe('kv');
     const safeguards = { undoFailedStart: false };
     const { replica } = await fleet.migrations.start({ ...requestFor(member), safeguards });
@@ -124,7 +124,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
     expect(await fleet.primaries('kv')).toContain(fleet.target('kv', member));
   });
 
-  test('approves the cutover of a migration that waits for it', async () => {
+  test('the approve example approves a waiting cutover, and the report names its token', async () => {
     const request = requestFor('n2', 'asks');
     await plane.migrations.start({ ...request, policy: { ...request.policy, approval: 'manual' } });
     expect(await run('approve', { sandbox: 'asks', n1: 'n2' })).toBe('finalized\n');
@@ -134,7 +134,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
     });
   });
 
-  test('schedules a fleet, but not with an invented digest', async () => {
+  test('the schedule example creates a schedule, and an unknown configuration digest is refused', async () => {
     expect(await run('schedule-fleet')).toMatch(/^first run: \S+T0[12]:00:00/);
     const { snapshot, when, pinnedClusters, policy } = await plane.schedules.describe('weekly');
     expect([pinnedClusters, policy?.soakSeconds]).toEqual([['a'], 3600]);
@@ -154,7 +154,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
     expect([kept.policy, kept.snapshot]).toEqual([policy, snapshot]);
   });
 
-  test('starts a fleet, and gets the same results through the API and directly', async () => {
+  test('a fleet rollout has the same result through the API and through Temporal', async () => {
     const policy = {
       target: fleet.target('b', 'n1').replace('-n1-', '-{member}-'),
       soakSeconds: '0s',
@@ -188,12 +188,12 @@ describe.skipIf(missing('temporal'))('a program', () => {
       return { ...request, own: await fleet.temporal.workflow.start('moveReplica', options) };
     }
 
-    test('rolls back if it is cancelled during the start', async () => {
+    test('the example workflow rolls its migration back if it is cancelled during the start', async () => {
       const proxy = await FaultyProxy.before(fleet.apiUrl);
       const { own, replica, source } = await begin('n1');
       const isSent = eventually('the start is sent', async () => proxy.seen.length > 0);
       proxy.faults.push(isSent.then(() => own.cancel()));
-      // Without its agent, the migration stays in its first checks, and refuses a rollback.
+      // Without its agent, the migration stays in preflight and refuses a rollback.
       await fleet.kill('m1');
       work(proxy.url);
       await expect.poll(() => proxy.answered.join()).toContain('/rollback?migrationId=');
@@ -203,7 +203,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
       expect((await fleet.primaries('own'))[0]).toBe(source);
     });
 
-    test('continues if its worker is killed in the start, and in the wait', async () => {
+    test('the example workflow completes although its worker is killed during the start and the wait', async () => {
       const proxy = await FaultyProxy.before(fleet.apiUrl);
       const { own, replica } = await begin('n2');
       proxy.faults.push('lost', new Promise(() => {}));
