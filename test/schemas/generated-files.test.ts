@@ -21,7 +21,7 @@ function problemsOf(text: string): string[] {
 const schedule = (when: string, more = ''): string =>
   `schedules:\n  s: { fleet: f, policy: { compact: true }, when: ${when}${more} }\n`;
 
-test('merge keys, anchors in x- keys, quoted values and empty documents are read', () => {
+test('a fleet file may use merge keys, anchors in x- keys, quoted values and empty documents', () => {
   const { inventory, schedules } = fileOf(`---
 # Source: empty.yaml
 ---
@@ -51,7 +51,7 @@ test.each([
   ['2030-01-31 22:00:00+01:00', 'UTC', '2030-01-31T21:00:00Z'],
   ['2030-01-31 22:00:00', 'Asia/Tokyo', '2030-01-31T13:00:00Z'],
   ['2030-01-31T22:00:00+01:00', 'UTC', '2030-01-31T22:00:00+01:00'],
-])('the time %s in %s is %s', (written, zone, at) => {
+])('a schedule’s time %s in the zone %s is read as %s', (written, zone, at) => {
   const text = schedule(`{ at: ${written} }`, `, timeZone: ${zone}`);
   for (const head of ['', '%YAML 1.1\n---\n'])
     expect(fileOf(head + text).schedules?.['s']?.when).toEqual({ at });
@@ -81,14 +81,14 @@ function sharing(schedules: number): string {
   return `x-n: &n [${'_ _,'.repeat(2000)}]\nschedules:\n  s: &s ${one}\n${names}`;
 }
 
-test('a small file is judged by its size after expansion, and checked up to 20 problems', async () => {
+test('a fleet file whose aliases expand too far is refused, and at most 20 problems are reported', async () => {
   expect(await readBy('readFleetFile', sharing(500))).toMatchObject({
     problems: [{ message: expect.stringContaining('expand to too much data') }],
   });
   expect(problemsOf(sharing(100))).toHaveLength(20);
 });
 
-test('every zone is accepted in its own capitals, and refused in others', () => {
+test('a time zone is accepted in its standard capitalization, and any other gets a correction', () => {
   const links = ['Asia/Kolkata', 'US/Eastern', 'Etc/GMT+0', 'NZ-CHAT', 'America/Knox_IN'];
   for (const name of [...Intl.supportedValuesOf('timeZone'), ...links])
     expect([name, betterSpelling(name)]).toEqual([name, null]);
