@@ -1,7 +1,7 @@
 /**
- * A fleet on simulated machines, rolled out by the real workflows on a real Temporal server: some
- * clusters are doomed until the budget stops the rollout, and it is stopped once as in an
- * emergency. What it held is then read from the agents' own log and the server's histories.
+ * Rolls out a fleet of simulated machines with the real workflows on a real Temporal server. Some
+ * clusters fail until the failure budget stops the rollout, and an emergency stop follows later.
+ * The findings come from the agents' log and the server's histories.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -21,14 +21,14 @@ export interface CampaignOptions {
   readonly replicas: number;
   readonly clusters: number;
   readonly machines: number;
-  /** Under way at once. */
+  /** How many clusters migrate at once. */
   readonly window: number;
   readonly perMachine: number;
-  /** So many clusters fail until they are mended; one less is the budget. */
+  /** How many clusters fail until they are repaired. The failure budget is one less. */
   readonly doomed: number;
   readonly failingShare: number;
   readonly seed: number;
-  /** What is waited for longer has gone wrong: the error says what it was. */
+  /** A wait that takes longer fails with an error that names its condition. */
   readonly patienceMs: number;
   readonly log: (line: string) => void;
 }
@@ -42,18 +42,18 @@ export interface HistorySizes {
 export interface CampaignFindings {
   readonly log: LogFindings;
   readonly seconds: number;
-  /** Of the emergency stop: from its call to the last step that began. */
+  /** The time from the emergency stop's call to the beginning of the last step. */
   readonly stopDelayMs: number;
   /** Resident memory of the control worker over time, MiB. */
   readonly controlMiB: readonly number[];
   /** By workflow type. */
   readonly histories: Readonly<Record<string, HistorySizes>>;
   readonly failedClusters: number;
-  /** Activities a second: of the fleet while nothing held it, and of children with no-ops alone. */
+  /** Activities per second, of the fleet while nothing held it and of no-op child workflows. */
   readonly rates: { readonly fleet: number; readonly noop: number };
 }
 
-/** Enough for a rate. */
+/** Enough child workflows to measure a rate. */
 const noopChildren = 20;
 
 const entries = 20;
@@ -76,7 +76,7 @@ export class FleetCampaign {
       bin,
       log,
       machines: { failingShare, seed, entries, machines: placed(rollouts) },
-      // Of the second wave.
+      // These clusters are in the second wave.
       doomed: rollouts.slice(1, 1 + doomed).map(({ cluster }) => cluster),
     });
     try {
@@ -161,7 +161,7 @@ export class FleetCampaign {
     return failed;
   }
 
-  /** Returns how long after the call the last step began, and when it was resumed. */
+  /** Stops and resumes the fleet. Returns the stop's delay and the time of the resume. */
   async #stopInTheMiddle(client: FleetClient, clusters: number) {
     const { log } = this.#options;
     await this.#until(client, 'a quarter of it is done', ({ counts }) => {
