@@ -7,10 +7,10 @@ import { expect, test } from 'vitest';
 import { plainResumes } from '../setup/plain-resumes.ts';
 import { sourceFiles } from './source-files.ts';
 
-/** These name a command, and advise nothing. */
+/** Comments may name a command, because they are not advice to an operator. */
 const comments = /^\s*(?:\/\/|\/?\*).*$/gm;
 
-test('no error, status or notification advises a plain resume [OPS-16]', () => {
+test('no error, status or notification advises a resume without an option such as --lift [OPS-16]', () => {
   const files = sourceFiles(['.ts', '.tsx', '.yaml']).filter(
     ({ path }) => !/^(test|bench)\//.test(path),
   );
@@ -25,6 +25,6 @@ test.for([
   ['Run "quorumshift fleet resume prod".', 1],
   ['run `resume`, or `cluster resume kv --allow stop-leader`', 2],
   ['quorumshift resume kv/n2 --if-interrupted, or "quorumshift schedule resume weekly"', 0],
-] as const)('the rule finds the plain resumes in: %s', ([text, count]) => {
+] as const)('the check counts each resume without a safe option in: %s', ([text, count]) => {
   expect(plainResumes(text)).toHaveLength(count);
 });

@@ -1,4 +1,4 @@
-/** The README and the pages under docs/: what they name is there. */
+/** Checks that whatever the README and the pages under docs/ refer to exists. */
 import { expect, test } from 'vitest';
 
 import { brokenLinks } from './page-links.ts';
@@ -6,12 +6,12 @@ import { root, sourceFiles } from './source-files.ts';
 
 const pages = sourceFiles(['.md']).filter(({ path }) => !path.startsWith('.'));
 
-test('every link of a page leads to a file and a heading that are there', () => {
+test('every link in the documentation leads to an existing file and heading', () => {
   expect(pages.length).toBeGreaterThan(10);
   expect(pages.flatMap((page) => brokenLinks(root, page))).toEqual([]);
 });
 
-test('every page that a message or a comment names is there', () => {
+test('every documentation page that a message or a comment names exists', () => {
   const named = sourceFiles(['.ts', '.tsx', '.go', '.h', '.proto', '.yaml'])
     .filter(({ path }) => !path.startsWith('test/'))
     .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
@@ -20,7 +20,7 @@ test('every page that a message or a comment names is there', () => {
   expect(brokenLinks(root, { path: 'messages', text })).toEqual([]);
 });
 
-test('every text in the table of waits is one that the product prints', () => {
+test('every wait message in the troubleshooting table occurs in the source code', () => {
   const page = pages.find(({ path }) => path === 'docs/troubleshoot/README.md')?.text ?? '';
   const table = page.split(/^## /m).find((section) => section.startsWith('A run waits')) ?? '';
   const texts = table.match(/(?<=^\| `)[^`]+/gm) ?? [];
