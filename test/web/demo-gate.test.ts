@@ -8,7 +8,7 @@ import { accessibilityProblems, TestBrowser } from './browser.ts';
 import { shows } from './fleet-page.ts';
 
 test.skipIf(missing('temporal') || missing('chromium'))(
-  'a gate that the visitor makes fail rolls the canary back, and no write is lost [ROLL-10]',
+  'when a visitor makes the demo’s gate fail, the canary rolls back and no write is lost [ROLL-10]',
   { timeout: timeLimits.journey },
   async () => {
     const [demo, browser] = await Promise.all([startDemo(), TestBrowser.start()]);

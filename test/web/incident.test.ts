@@ -39,7 +39,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await site.fleet.cli('fleet', 'start', 'prod', ...files, '--id', 'r1');
   };
 
-  test('a cluster that has not begun appears by itself, and links to its fleet', async () => {
+  test('the page of a cluster updates itself when its rollout starts, and links to its fleet', async () => {
     const page = await site.open('/clusters/kv');
     await shows(main(page), 'Cannot find a rollout');
     expect(await button(page, 'Pause').count()).toBe(0);
@@ -85,7 +85,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await fleet.client.throttle('prod', null);
   });
 
-  test('a cluster lists its members in the order of their cutovers', async () => {
+  test('a cluster’s page lists its members in the order of their cutovers', async () => {
     await site.fleet.until('prod', 'it asks', ({ waiting }) => waiting?.kind === 'wave-approval');
     const page = await site.open('/clusters/kv');
     await shows(page.locator('.members a'), /^n2\nn3\nn1$/);
@@ -94,7 +94,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await shows(page.getByRole('dialog'), /n1 on[^]*n2 on[^]*From\s+\S+-new\s+To\s+rocksdb\s/);
   });
 
-  test('a plan says that a running rollout is in its way', async () => {
+  test('the plan page refuses to start a fleet rollout while another one is running', async () => {
     const page = await site.open('/start/fleet');
     await fill(page, { 'Fleet name': 'prod' });
     for (const name of ['kv', 'orders']) await page.getByLabel(name, { exact: true }).uncheck();
@@ -103,7 +103,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     expect(await button(page, 'Start the rollout').isDisabled()).toBe(true);
   });
 
-  test('a request does no more than its dialog has shown', async () => {
+  test('a finalize or an approval applies only to what its dialog showed, even if the fleet has moved on', async () => {
     const { fleet } = site;
     const [finalizing, approving] = [
       await site.open('/fleets/prod'),
@@ -131,7 +131,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await shows(approving.getByRole('dialog').getByRole('alert'), 'the next wave must be');
   });
 
-  test('while Temporal hangs, the page says so, and still takes a stop and a freeze', async () => {
+  test('while Temporal hangs, the page warns of stale data, and still accepts a stop and a freeze', async () => {
     const [page, reloaded] = [await site.open('/fleets/prod'), await site.open('/fleets/prod')];
     await shows(age(page), 'Live');
     await button(page, 'Approve next wave').waitFor();
@@ -162,7 +162,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await shows(badge(page), 'Next wave needs approval');
   });
 
-  test('a terminated fleet that is resumed in one tab runs in the other, and has not ended', async () => {
+  test('when one tab resumes a terminated fleet, another tab shows it as running and not as ended', async () => {
     const [one, other] = [await site.open('/fleets/prod'), await site.open('/fleets/prod')];
     await shows(age(other), 'Live');
     await other.evaluate(`window.seen = new Set(); new MutationObserver(() =>
@@ -181,7 +181,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     expect(await other.locator('.rows').innerText()).not.toContain('prod');
   });
 
-  test('without a control worker, the overview does not say that all is well', async () => {
+  test('when the control worker is down, the overview warns that no run can make progress', async () => {
     const page = await site.open('/');
     await shows(age(page), 'Live');
     await site.fleet.kill('control');
@@ -191,7 +191,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await shows(age(page), 'Live');
   });
 
-  test('the machines show an agent that hangs, and the audit log shows a new line', async () => {
+  test('without a reload, the machines page shows a hung agent and the audit page shows a new line', async () => {
     const page = await site.open('/machines');
     const card = page.locator('.panel', { has: page.getByRole('heading', { name: 'm2' }) });
     await shows(card, 'Agent ready');
@@ -204,7 +204,7 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     await shows(main(page), '7.0 MiB/s');
   });
 
-  test('a member that is rolled back on its own screen is rolled back on the others', async () => {
+  test('a rollback on a member’s page also shows on the pages of its cluster and fleet', async () => {
     const page = await site.open('/replicas/orders/n2');
     await shows(main(page), /Soaking[^]*Roll back/);
     await act(page, 'Roll back', { Reason: 'too slow' });

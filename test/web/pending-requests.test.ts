@@ -14,7 +14,7 @@ import { act, button, fill, FleetPage, shows } from './fleet-page.ts';
 
 const isSkipped = missing('temporal') || missing('chromium');
 
-describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.journey }, () => {
+describe.skipIf(isSkipped)('pending requests on the page', { timeout: timeLimits.journey }, () => {
   let site: FleetPage;
 
   beforeAll(async () => {
@@ -34,7 +34,7 @@ describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.j
     return wake;
   }
 
-  test('the notice of a queued stop ends when a paused fleet has taken it [OPS-20]', async () => {
+  test('the page’s message about a queued stop disappears once the paused fleet has stopped [OPS-20]', async () => {
     await site.fleet.client.pause('prod');
     const page = await site.open('/fleets/prod');
     await button(page, 'Resume').waitFor();
@@ -49,7 +49,7 @@ describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.j
     await notice.waitFor({ state: 'detached' });
   });
 
-  test('the dialog of a resume that has timed out closes when it takes effect', async () => {
+  test('after a resume times out, its dialog closes when the resume takes effect', async () => {
     const page = await site.open('/fleets/prod');
     await button(page, 'Resume').click();
     const dialog = page.getByRole('dialog');
@@ -75,7 +75,7 @@ describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.j
     );
   });
 
-  test('a single migration that is terminated is shown and notified with the reason [OPS-14]', async () => {
+  test('when a single migration is terminated, the page and a notification give the reason [OPS-14]', async () => {
     const { fleet } = site;
     const [source = '', target = ''] = [fleet.sources('one')[0], fleet.targets('one')[0]];
     const replica = { cluster: 'one', member: 'n1' };
@@ -97,7 +97,7 @@ describe.skipIf(isSkipped)('the page follows a request', { timeout: timeLimits.j
     );
   });
 
-  test('the command, an apply and the page wait until a freeze is in effect [OPS-21]', async () => {
+  test('"freeze create", "apply" and the page all wait until a new freeze is in effect [OPS-21]', async () => {
     const page = await site.open('/freezes');
     await fill(page, { Reason: 'a sale' });
     await button(page, 'Freeze').click();

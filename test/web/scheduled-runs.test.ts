@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       return (await fetch(`${site.fleet.apiUrl}/metrics`, { headers })).text();
     }
 
-    test('a run that its cron time starts reports the downtime, in which nobody could write', async () => {
+    test('the report of a run started by cron shows the downtime during which writes were impossible', async () => {
       const members = ['n1', 'n2', 'n3'].map((raftId) => ({ raftId, voter: raftId !== 'n3' }));
       await site.fleet.changeViews('a', { members });
       const stop = await site.fleet.holdStop('a');
@@ -79,7 +79,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       expect(await metrics()).toMatch(/last_downtime_seconds\{cluster="a"\} (?!0\n)/);
     });
 
-    test('a trigger prints its run, waits for it, and says at once that a freeze skips it', async () => {
+    test('"schedule trigger --wait" prints the run’s outcome, or reports at once that a freeze skips it', async () => {
       const said = await run('schedule trigger weekly --wait --reason disks');
       expect(said).toMatch(/^0 triggered schedule weekly: run s\d{8}T.*outcome finalized/s);
       expect(await run('report prod')).toMatch(
@@ -97,7 +97,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       await run(`freeze lift ${freeze.id}`);
     });
 
-    test('the page has each run under its own schedule, in its time zone', async () => {
+    test('the page lists each run under its own schedule, in that schedule’s time zone', async () => {
       const page = await site.open('/schedules', { timezoneId: 'America/Lima' });
       const runs = page.getByRole('region', { name: 'Runs of weekly' });
       await shows(runs, /Asia\/Tokyo\s+1 had nothing to do[^]*Asia\/Tokyo\s+1 succeeded/);
@@ -120,7 +120,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       expect(site.browser.complaints).toEqual([]);
     });
 
-    test('the audit log finds a schedule’s lines by a suggested action, also after a reload', async () => {
+    test('the audit page filters by action and schedule, and keeps the filter after a reload', async () => {
       const page = await site.open('/audit');
       await fill(page, { Action: 'trigger', Subject: 'weekly' });
       await button(page, 'Filter').click();
@@ -129,7 +129,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       expect(await page.getByLabel('Action').inputValue()).toBe('trigger');
     });
 
-    test('an open plan notices a freeze, whose changed form was sent with a new key', async () => {
+    test('a freeze form that is edited after a lost response can be sent again, and an open plan shows the freeze', async () => {
       const plan = await site.open('/start/cluster/b');
       await plan.getByRole('radio', { name: 'Compact' }).check();
       await button(plan, 'Run the checks').click();
@@ -152,7 +152,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       for (const { id } of freezes) await site.cli('freeze', 'lift', id);
     });
 
-    test('a rollback names the node that it stops, and becomes the cluster’s last result', async () => {
+    test('a rollback names the node that it restarts, and fleet health shows it as the last result', async () => {
       await site.fleet.startCluster('b');
       await site.fleet.untilCluster('b', 'its soak', ({ waiting }) => waiting?.kind === 'finalize');
       const stops = 'the rollback stops and restarts this serving node: b/n2\n';
