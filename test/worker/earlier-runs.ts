@@ -1,6 +1,6 @@
 /**
- * The runs that earlier releases left, and messages to add to them. A history that is cut after an
- * event is what an upgrade at that moment finds.
+ * The runs that earlier releases left, and messages to add to them. Cutting a history after an
+ * event simulates an upgrade at that moment.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -17,7 +17,7 @@ import {
 
 const { History } = proto.temporal.api.history.v1;
 
-/** @param name of a run of 0.15.0, unless it begins with the folder of another release */
+/** @param name a run of 0.15.0, unless the name begins with the folder of another release */
 export function eventsOf(name: string) {
   const path = name.includes('/') ? name : `952c719/${name}`;
   const text = gunzipSync(readFileSync(`test/histories/${path}.json.gz`)).toString();
@@ -73,7 +73,7 @@ export const failedCall = (name: string, code: string, at = 1) => {
   return { ...call(name), end: { at, atMs: 0, failure } };
 };
 
-/** The least that a state of 0.15.0 has, by the type of its workflow. */
+/** The minimal state of 0.15.0 for each workflow type. */
 const blank: Readonly<Record<string, object>> = {
   migrateReplica: { problem: null, view: null, soak: {}, rollout: { coordinator: null } },
   migrateCluster: {

@@ -23,7 +23,7 @@ function recordedStart(name: string) {
   return events[0]?.workflowExecutionStartedEventAttributes ?? {};
 }
 
-test('a fleet is the parent of a cluster that it has adopted, and of no other fleet’s', () => {
+test('the handover treats a fleet as the parent of a cluster that it adopted, and not of other clusters', () => {
   const runOf = (name: string, change: object = {}) => {
     const { workflowType, memo = null, parentWorkflowExecution } = recordedStart(`open-${name}`);
     const execution = { workflowId: name.replaceAll('-', '/') };
@@ -52,7 +52,7 @@ describe.skipIf(missing('temporal'))('the handover', () => {
     await server.kill();
   });
 
-  /** Starts the run as 0.16.0 did. Its tasks last as long as those that have failed for minutes. */
+  /** Starts the run as 0.16.0 did, with the long task timeout of a run that keeps failing. */
   async function start(workflowId: string): Promise<void> {
     const recorded = recordedStart(`open-${workflowId.replaceAll('/', '-')}`);
     await client.workflowService.startWorkflowExecution({
@@ -67,7 +67,7 @@ describe.skipIf(missing('temporal'))('the handover', () => {
     });
   }
 
-  /** Runs until the test ends. @returns its log */
+  /** Runs the handover until the test ends. @returns the handover's log */
   function handOver(through: Client = client): string[] {
     const [lines, stopped] = [[] as string[], new AbortController()];
     const route = { client: through, identity: 'test', from: [previousTaskQueue] };
@@ -92,7 +92,7 @@ describe.skipIf(missing('temporal'))('the handover', () => {
       await client.workflow.getHandle(workflowId).signal('handOver', 'x'.repeat(1_200_000));
   }
 
-  test('leaves only the parents of a migration that gets no task, and then answers their held tasks', async () => {
+  test('a migration whose task is taken delays only its own cluster’s and fleet’s handover', async () => {
     const { namespace } = server;
     const own = ['replica/canary/n2', 'cluster/canary', 'fleet/stopped'];
     const others = ['replica/scheduled/n2', 'cluster/scheduled', 'fleet/weekly', 'cluster/frozen'];
@@ -111,13 +111,13 @@ describe.skipIf(missing('temporal'))('the handover', () => {
     await expect.poll(moved).toEqual(own);
   });
 
-  test('reads a history of more than 4 MiB', async () => {
+  test('the handover moves a run whose history exceeds 4 MiB', async () => {
     await startLarge('replica/soaking/n2');
     handOver();
     await untilMoved('replica/soaking/n2');
   });
 
-  test('logs why its polls fail', async () => {
+  test('when its polls fail, the handover logs the reason', async () => {
     await startLarge('replica/paused/n2');
     const channelArgs = { 'grpc.max_receive_message_length': 1_000_000 };
     const connection = await Connection.connect({

@@ -42,7 +42,7 @@ function handedOver(run: EarlierRun): Checkpoint {
 
 const recorded = (name: string): EarlierRun => whole(`d4cdd9c/${name}`);
 
-/** Without the messages since its continue-as-new, only its state has its decisions. */
+/** The run just after a continue-as-new, when only its state holds its decisions. */
 function justContinued(name: string): EarlierRun {
   return earlierRun(name, eventsOf(`d4cdd9c/${name}`).slice(0, 2));
 }
@@ -53,14 +53,14 @@ function withState(name: string, change: (state: Record<string, unknown>) => obj
   return { ...run, argument: { state: change(state) } };
 }
 
-test.each(open)('%s of 0.16.0 becomes a checkpoint that keeps its checks on [OPS-24]', (name) => {
+test.each(open)('the handover of %s from 0.16.0 leaves its checks on [OPS-24]', (name) => {
   const checkpoint = handedOver(recorded(name));
   expect(checkpoint).not.toMatchObject({ site: { warnsOnly: true } });
   expect(checkpoint).not.toMatchObject({ start: { hasStore: false } });
 });
 
 test.each(Object.entries(statuses).filter(([, { holds }]) => holds.some(isByPerson)))(
-  'the history of %s keeps the holds with the ids that its status has printed [OPS-16]',
+  'the handover of %s keeps its holds, with the ids that 0.16.0 printed [OPS-16]',
   (name, { holds }) => {
     const checkpoint = handedOver(recorded(name));
     const kept = 'decisions' in checkpoint ? checkpoint.decisions.filter(isHold) : [];
@@ -72,7 +72,7 @@ test.each(Object.entries(statuses).filter(([, { holds }]) => holds.some(isByPers
 describe.each(Object.keys(statuses).filter((name) => name.startsWith('open-continued-')))(
   'the state of %s [OPS-24]',
   (name) => {
-    test('keeps the operators’ holds with their ids, a requested finalize and a failed step', () => {
+    test('the handover reads holds, a requested finalize and a failed step from a continued run’s state', () => {
       const { holds, requested, waiting } = statuses[name] as Shown;
       const checkpoint = handedOver(justContinued(name));
       const kept = 'decisions' in checkpoint ? checkpoint.decisions : [];
@@ -91,7 +91,7 @@ describe('a run of 0.16.0 [OPS-24]', () => {
   const single = 'open-continued-replica-single-abandon-n2';
   const asked = { by: 'ann', reason: 'a doubt' };
 
-  test('keeps a rollback and an abandon that its machine has not got', () => {
+  test('the handover keeps a rollback and an abandon that have not reached the machine', () => {
     const steered = recorded('open-steered-replica-single-abandon-n2');
     expect(namesOf(handedOver(steered))).toEqual(['rollback', 'abandon']);
     const decided = { rollback: asked, abandon: asked };
@@ -107,7 +107,7 @@ describe('a run of 0.16.0 [OPS-24]', () => {
     [{ isOfWave: true }, [{ by: 'ann', only: ['n2'], isOfWave: true }]],
     [{ isAutomatic: true, isRequested: true }, [{ by: 'ann', only: ['n2'] }]],
     [{}, [{ by: 'ann', only: ['n2'] }]],
-  ])('with the finalize %j requests %j, so an automatic one stays automatic', (how, requests) => {
+  ])('the handover turns the finalize %j into the requests %j', (how, requests) => {
     const final = { by: 'ann', sentMs: null, ...how };
     const members = [
       { spec: { member: 'n2' }, stage: 'soaking', reason: null, ordered: { final } },
@@ -118,7 +118,7 @@ describe('a run of 0.16.0 [OPS-24]', () => {
     expect(said).toEqual(requests);
   });
 
-  test('keeps what it has brought from 0.15.0', () => {
+  test('the handover from 0.16.0 keeps the failures and the held leader that came from 0.15.0', () => {
     const run = recorded('open-cluster-unapproved');
     const earlier = { requests: [], failed: { n2: 'its probe failed' }, heldLeader: 'n3' };
     const argument = { ...(run.argument as object), handedOver: earlier };
@@ -148,7 +148,7 @@ describe('a run of 0.16.0 [OPS-24]', () => {
         argument: { ...handedOver(justContinued(single)), checkpoint: 2 },
       },
     ],
-  ])('is left untouched if it has %s', (_what, run) => {
+  ])('the handover leaves a run untouched if it finds %s', (_what, run) => {
     expect(successorOf(run, { taskQueue: previousTaskQueue }, 0).is).toBe('stranded');
   });
 });

@@ -20,10 +20,10 @@ import {
 
 const line = (action: string) => call('audit', { action, by: 'ann' });
 
-describe('a rollout [OPS-24]', () => {
+describe('the handover of a rollout [OPS-24]', () => {
   const unapproved = whole('open-cluster-unapproved');
 
-  test('keeps a failed member, until a resume', () => {
+  test('the handover keeps a member’s failure, unless a resume followed it', () => {
     const failed = and(whole('open-cluster-failed'), {
       kind: 'signal',
       name: 'memberReport',
@@ -50,11 +50,11 @@ describe('a rollout [OPS-24]', () => {
         { kind: 'sent', name: 'memberOrder', given: { order: 'complete' } } as const,
       ],
     ],
-  ])('repeats %j, which the store lacks (%#)', (names, messages) => {
+  ])('the handover repeats the unstored requests %j of a cluster (%#)', (names, messages) => {
     expect(namesOf(clusterCheckpoint(and(unapproved, ...messages)))).toEqual(names);
   });
 
-  test('lets no leader step down a third time, until a resume [AVAIL-7]', () => {
+  test('the handover keeps the block on a leader that has stepped down twice, unless a resume followed [AVAIL-7]', () => {
     const transfer = call('transferLeadership', { replica: { member: 'n3' } });
     const held = and(unapproved, transfer, transfer, line('stop'));
     const failure = signal('memberReport', { member: 'n2', failed: true });
@@ -67,7 +67,7 @@ describe('a rollout [OPS-24]', () => {
     expect(clusterCheckpoint(resumed).heldLeader).toBeUndefined();
   });
 
-  test('does not repeat a preflight that has failed', () => {
+  test('the handover keeps a failed preflight, so that it is not repeated', () => {
     const findings = [{ check: 'space', ok: false, measured: 'none' }];
     const refused = and(unapproved, call('preflight', {}, { findings }));
     const listed = { state: 'waiting-failed', at: 20_000 };
@@ -75,7 +75,7 @@ describe('a rollout [OPS-24]', () => {
     expect(clusterCheckpoint(unapproved).preflight?.reason).toBeUndefined();
   });
 
-  test('reads its pinned configuration again, and keeps its fleet', () => {
+  test('the handover of a fleet’s cluster keeps its fleet and refers to its pinned configuration', () => {
     expect(clusterCheckpoint(whole('open-cluster-canary'))).toMatchObject({
       snapshot: expect.any(String),
       input: null,
@@ -83,7 +83,7 @@ describe('a rollout [OPS-24]', () => {
     });
   });
 
-  test('keeps the approval of a wave that has not begun, and approves no other', () => {
+  test('the handover keeps the approval of a wave that has not begun, and approves no other wave', () => {
     const waves = (run: EarlierRun) => fleetCheckpoint(run).approvedWaves;
     const name = 'fleet-approved-in-pause';
     const approved = after(name, (one) => one.kind === 'update' && one.name === 'approve');
@@ -94,7 +94,7 @@ describe('a rollout [OPS-24]', () => {
 
 const waitsOf = ({ failed, heldLeader }: ClusterCheckpoint) => [failed, heldLeader];
 
-describe('a cluster [OPS-24]', () => {
+describe('the handover of a cluster [OPS-24]', () => {
   const run = continuedWith(whole('open-cluster-unapproved'), {});
   const stop = line('stop');
   const report = (given: object) =>
@@ -122,7 +122,7 @@ describe('a cluster [OPS-24]', () => {
       [update('rollback', { member: 'n2' }), update('resume'), report({ outcome: 'rolled-back' })],
     ],
     [{}, [report({ failed: true }), update('resume'), stop]],
-  ])('keeps the failed members %j, for which it has stopped (%#)', (failed, messages) => {
+  ])('the handover of a cluster keeps the failed members %j (%#)', (failed, messages) => {
     expect(clusterCheckpoint(and(run, ...messages)).failed).toEqual(failed);
   });
 
@@ -154,11 +154,11 @@ describe('a cluster [OPS-24]', () => {
     [[], [signal('clusterOrder', { order: 'complete', isOfWave: true })]],
     [[], [signal('clusterOrder', { order: 'pause' })]],
     [[], [signal('clusterOrder', { order: 'resume' })]],
-  ])('repeats the requests %j, which nobody else would repeat (%#)', (names, messages) => {
+  ])('the handover of a cluster repeats the unfinished requests %j (%#)', (names, messages) => {
     expect(namesOf(clusterCheckpoint(and(run, ...messages)))).toEqual(names);
   });
 
-  test('repeats a resume of its fleet, and a refused finalize, if its code has not seen them', () => {
+  test('the handover repeats a fleet’s resume or a refused finalize that the workflow had not yet seen', () => {
     const unseen = (...messages: Parameters<typeof and>[1][]) =>
       namesOf(clusterCheckpoint({ ...and(run, ...messages), seenTo: 1 }));
     expect(unseen(signal('clusterOrder', { order: 'resume' }))).toEqual(['resume']);
@@ -192,11 +192,11 @@ describe('a cluster [OPS-24]', () => {
     ],
     [['pause'], { log: { lines: ['pause', 'stop', 'abandon'].map(entry) } }],
     [['skip'], { log: { lines: [{ ...entry('x'), request: update('skip') }] } }],
-  ])('repeats the requests %j, which only its state has (%#)', (names, state) => {
+  ])('the handover repeats the requests %j from a cluster’s state (%#)', (names, state) => {
     expect(namesOf(clusterCheckpoint(continuedWith(run, state)))).toEqual(names);
   });
 
-  test('keeps the failures and the held leader that its state has, until a resume', () => {
+  test('the handover keeps the failures and held leader in a cluster’s state, unless a resume followed', () => {
     const stages = { n1: 'failed', n2: 'rolled-back', n3: 'soaking' };
     const stopped = continuedWith(run, {
       members: Object.entries(stages).map(([name, stage]) => ({
@@ -227,11 +227,11 @@ describe('a cluster [OPS-24]', () => {
     [undefined, [call('preflight'), refusal, update('skip')]],
     [undefined, [call('preflight'), sent('start migrateReplica'), refusal]],
     [undefined, [sent('clusterReport', { waiting: { kind: 'approval', reason: '' } })]],
-  ])('keeps the refusal of its checks that it has told its fleet: %s (%#)', (reason, messages) => {
+  ])('the handover finds a cluster’s preflight refusal: %s (%#)', (reason, messages) => {
     expect(clusterCheckpoint(and(run, ...messages)).preflight?.reason).toBe(reason);
   });
 
-  test('keeps its deadline and its newest fleet', () => {
+  test('the handover of a cluster keeps its deadline and the fleet that last adopted it', () => {
     expect(clusterCheckpoint(run)).toMatchObject({
       resumedBy: 'quorumshift (upgrade)',
       deadlineAtMs: null,
@@ -248,7 +248,7 @@ describe('a cluster [OPS-24]', () => {
   });
 });
 
-describe('a fleet [OPS-24]', () => {
+describe('the handover of a fleet [OPS-24]', () => {
   const run = continuedWith(whole('fleet-approved-in-pause'), {});
   const ended = (outcome: string | null) =>
     signal('clusterReport', { cluster: 'a', outcome, reason: 'why' });
@@ -262,7 +262,7 @@ describe('a fleet [OPS-24]', () => {
     [['stop'], {}, [update('stop'), update('approve')]],
     [[], {}, [update('stop'), line('stop')]],
     [[], {}, [update('complete'), line('complete')]],
-  ])('repeats the requests %j, which the store lacks (%#)', (names, state, messages) => {
+  ])('the handover repeats a fleet’s unstored requests %j (%#)', (names, state, messages) => {
     expect(namesOf(fleetCheckpoint(and(continuedWith(run, state), ...messages)))).toEqual(names);
   });
 
@@ -282,7 +282,7 @@ describe('a fleet [OPS-24]', () => {
       ],
     ],
     [['stop'], {}, [update('stop')]],
-  ])('keeps the holds %j, whose audit lines name no run (%#)', (names, state, messages) => {
+  ])('the handover keeps the holds %j logged without a run (%#)', (names, state, messages) => {
     const nameless = and(
       continuedWith(run, state),
       call('audit', { id: 'fleet/f/start' }),
@@ -292,7 +292,7 @@ describe('a fleet [OPS-24]', () => {
     expect([...new Set(holds)]).toEqual(names);
   });
 
-  test('repeats a finalize whose audit line its code has not seen', () => {
+  test('the handover of a fleet repeats a finalize that its workflow had not yet seen', () => {
     expect(namesOf(fleetCheckpoint({ ...and(run, update('complete')), seenTo: 1 }))).toEqual([
       'complete',
     ]);
@@ -311,7 +311,7 @@ describe('a fleet [OPS-24]', () => {
     [{ a: 'it ended rolled-back: why' }, [ended('rolled-back')]],
     [{ a: 'it ended abandoned: why' }, [update('resume'), ended('abandoned')]],
     [{}, [ended('rolled-back'), update('resume')]],
-  ])('keeps the failed clusters %j, until a resume (%#)', (failed, messages) => {
+  ])('the handover of a fleet keeps the failed clusters %j (%#)', (failed, messages) => {
     const stopped = and(continuedWith(run, { clusters }), ...messages);
     expect(fleetCheckpoint(stopped).failed).toEqual(failed);
   });
@@ -328,7 +328,7 @@ describe('a fleet [OPS-24]', () => {
     [2, {}, [begun('1'), signed, ended(null)]],
     [2, {}, [begun('1'), failure, update('approve')]],
     [1, {}, [begun('1'), failure, signed]],
-  ])('counts %i approved waves, and never too many (%#)', (waves, state, messages) => {
+  ])('the handover of a fleet counts exactly %i approved waves (%#)', (waves, state, messages) => {
     const request = fleetCheckpoint(and(continuedWith(run, state), ...messages));
     expect(request.approvedWaves).toBe(waves);
   });

@@ -30,11 +30,11 @@ import { holdsOf } from '../../core/decisions/ledger.ts';
 
 const pauseOf = (by: string) => ({ kind: 'paused', by, reason: '' });
 
-describe('a migration [OPS-24]', () => {
+describe('the handover of a migration [OPS-24]', () => {
   const failed = whole('open-replica-failed-n2');
   const soaking = whole('open-replica-soaking-n2');
 
-  test('keeps its rollout, its last step and its failure, until a resume', () => {
+  test('the handover keeps a migration’s rollout and last step, and its failure unless a resume followed', () => {
     expect(migrationCheckpoint(failed)).toMatchObject({
       rollout: { coordinator: 'cluster/failed', roster: { cluster: 'failed' } },
       lastSeen: { step: 'start' },
@@ -43,14 +43,14 @@ describe('a migration [OPS-24]', () => {
     expect(migrationCheckpoint(and(failed, update('resume'))).progress.failure).toBeUndefined();
   });
 
-  test('shows its failure without reports too, once it has decided to wait', () => {
+  test('the handover keeps a single migration’s failure once the workflow has seen it', () => {
     const single = { ...failed, messages: failed.messages.filter(({ kind }) => kind !== 'sent') };
     expect(migrationCheckpoint(single).progress.failure?.problem.code).toBe('hook.failed');
     const seenTo = single.messages.find(({ end }) => end?.failure)?.end?.at ?? 0;
     expect(migrationCheckpoint({ ...single, seenTo }).progress.failure).toBeUndefined();
   });
 
-  test('keeps the start of its soak, and counts no time without probes', () => {
+  test('the handover keeps the start of a soak, and does not count the time without probes', () => {
     const { start, progress } = migrationCheckpoint(soaking);
     const { input } = start;
     const startedMs = soaking.messages.find(({ name }) => name === 'probe')?.end?.atMs ?? 0;
@@ -90,7 +90,7 @@ describe('a migration [OPS-24]', () => {
     [['rollback'], [update('rollback'), failedCall('decideRollback', 'host.unreachable')]],
     [[], [update('complete', { migrationId: 'another' })]],
     [['abandon'], [update('complete'), update('abandon'), failedCall('finalize', 'order.refused')]],
-  ])('repeats %j, which its machine has not got (%#)', (names, messages) => {
+  ])('the handover repeats the requests %j that the machine lacks (%#)', (names, messages) => {
     expect(namesOf(migrationCheckpoint(and(soaking, ...messages)))).toEqual(names);
   });
 
@@ -124,12 +124,12 @@ describe('a migration [OPS-24]', () => {
     [undefined, [step('done')]],
     [{ code: 'replica.changed-by-hand' }, [call('checkSoak', {}, { isRepair: true })]],
     [undefined, [call('checkSoak', {}, {})]],
-  ])('keeps the failure %j only if it waits for an operator (%#)', (problem, messages) => {
+  ])('the handover keeps the failure %j if it needs an operator (%#)', (problem, messages) => {
     const found = migrationCheckpoint(and(bare, ...messages)).progress.failure?.problem;
     expect(found).toEqual(problem && expect.objectContaining(problem));
   });
 
-  test('keeps no failure of a step that its listed state shows it to be repeating', () => {
+  test('the handover drops a step’s failure if the migration is listed as running again', () => {
     const failureIn = (state: string) =>
       migrationCheckpoint({ ...and(bare, step('different')), listed: { state, at: 1 } }).progress
         .failure;
@@ -142,7 +142,7 @@ describe('a migration [OPS-24]', () => {
     [[], { approval: {}, rollout: { coordinator: 'cluster/soaking' } }],
     [['rollback'], { rollback: {} }],
     [['abandon'], { rollback: {}, abandon: {}, view: { phase: 'discard', rollingBack: true } }],
-  ])('repeats %j, which only its state has (%#)', (names, state) => {
+  ])('the handover repeats the requests %j from a migration’s state (%#)', (names, state) => {
     expect(namesOf(migrationCheckpoint(continuedWith(soaking, state)))).toEqual(names);
   });
 
@@ -166,18 +166,18 @@ describe('a migration [OPS-24]', () => {
       [byAnn, toldMachine, signal('memberOrder', { order: 'resume', liftsOnlyOwn: true })],
     ],
     [['cluster/soaking'], {}, [signal('memberOrder', { order: 'pause' })]],
-  ])('keeps the pauses of %j (%#)', (authors, state, messages) => {
+  ])('the handover of a migration keeps the pauses of %j (%#)', (authors, state, messages) => {
     const run = continuedWith(soaking, { paused: false, ...state });
     const { decisions } = migrationCheckpoint(and(run, ...messages));
     expect(holdsOf(decisions, 'replica/soaking/n2').map(({ by }) => by)).toEqual(authors);
   });
 
-  test('keeps the end of a pause that its machine still has', () => {
+  test('the handover remembers that a pause was lifted while the machine still has that pause', () => {
     const { decisions } = migrationCheckpoint(and(soaking, byAnn, toldMachine, update('resume')));
     expect(decisions).toMatchObject([{ kind: 'lifted', ends: [annsId] }]);
   });
 
-  test('takes the same from the state with which it has continued as new', () => {
+  test('the handover reads the finalize, failure and soak from a migration that has continued as new', () => {
     const problem = { kind: 'failed', reason: 'it differs', remedy: 'roll back' };
     const state = {
       view: { phase: 'soak' },
@@ -209,7 +209,7 @@ const granted = signal('acquireLease', {
   isRejoining: true,
 });
 
-test('a lock keeps its holder until the release [OPS-24] [I14]', () => {
+test('the handover of a group’s lock keeps its holder until that has released it [OPS-24] [I14]', () => {
   const holders = (run: EarlierRun) => lockCheckpoint(run).holders.map(({ holder }) => holder);
   expect(holders(whole('open-group-failed'))).toEqual(['replica/failed/n2']);
   expect(holders(whole('open-group-soaking'))).toEqual([]);
@@ -228,7 +228,7 @@ test.each([
   [['a'], [], [granted, signal('releaseLease', { holder: 'a', requestId: 'earlier' })]],
   [[], [], [granted, signal('releaseLease', { holder: 'a', requestId: '1' })]],
 ])(
-  'a lock has the holders %j and the queue %j after its requests (%#) [I14]',
+  'the handover of a group’s lock finds the holders %j and the queue %j (%#) [I14]',
   (held, queued, messages) => {
     const run = and(continuedWith(whole('open-group-soaking'), {}), ...messages);
     const { holders, queue } = lockCheckpoint(run);
@@ -236,7 +236,7 @@ test.each([
   },
 );
 
-test('a schedule’s run begins no second rollout, and a missed run is reported once [OPS-24]', () => {
+test('after a handover, a schedule starts no second rollout and reports a missed run only once [OPS-24]', () => {
   const dueAt = new Date('2030-01-02T03:04:05Z');
   const waiting = after('scheduled-fleet', ({ name }) => name === 'describeRuns');
   expect(scheduledCheckpoint(waiting, dueAt)).toMatchObject({ rolloutId: 's20300102T030405Z' });
@@ -267,13 +267,13 @@ describe('a run on an earlier task queue [OPS-24]', () => {
     'cluster-audited',
     'fleet-audited',
     'group-lease',
-  ])('is continued after any event of %s', (name) => {
+  ])('the handover accepts the history %s when it is cut short', (name) => {
     const events = eventsOf(name);
     for (let count = 1; count < events.length; count += 7)
       expect([count, fateOf(earlierRun(name, events.slice(0, count)))]).toEqual([count, 'request']);
   });
 
-  test('is refused if a command that is too old has just started it', () => {
+  test('the handover refuses a run that an outdated command has just started', () => {
     const started = earlierRun('', eventsOf('open-cluster-soaking').slice(0, 2));
     const { site: _site, ...argument } = started.argument as { site: object };
     expect(fateOf(started)).toBe('request');
@@ -285,7 +285,7 @@ describe('a run on an earlier task queue [OPS-24]', () => {
     expect(fateOf({ ...whole('open-cluster-soaking'), argument })).toBe('request');
   });
 
-  test('is left as it is if its input cannot be read', () => {
+  test('the handover leaves a run untouched if its input cannot be read', () => {
     const [first, ...later] = eventsOf('open-replica-soaking-n2');
     const input = { payloads: [defaultPayloadConverter.toPayload({ input: { host: 'm1' } })] };
     const attributes = { ...first?.workflowExecutionStartedEventAttributes, input };

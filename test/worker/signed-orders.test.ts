@@ -122,7 +122,7 @@ async function machine() {
     decide: async (kind: Decided['kind'], more: Partial<Decided> = {}) => ({
       signed: await signer.decision({ kind, subject: 'replica/kv/n1', id: 'one', ...more }),
     }),
-    /** Takes the steps that need no order of their own. */
+    /** Runs the steps up to this phase, without sending any order. */
     async runTo(until: Phase): Promise<BindingView> {
       let now = (await view()) as BindingView;
       while (now.phase !== until && now.phase !== null && isStepPhase(now.phase)) {
@@ -141,7 +141,7 @@ function inputOf(rollout: ClusterRollout, migrationId: string, position = 0): Mi
 }
 
 describe('a single migration [OPS-8]', () => {
-  test('starts only with a current order for exactly its input, by a key that may sign orders', async () => {
+  test('an agent starts a migration only with a recent order for exactly that input, from a trusted key', async () => {
     const m = await machine();
     const input = m.input();
     const signed = await m.signer.migration(inputDigest(input));
@@ -167,7 +167,7 @@ describe('a single migration [OPS-8]', () => {
     expect(await m.own(input, {})).toMatchObject({ kind: 'owned', view: { lease: 2 } });
   });
 
-  test('needs an order for its cutover, its rollback, and to be finalized, each in its time', async () => {
+  test('an agent cuts over, rolls back or finalizes only with a matching, current signed order', async () => {
     const m = await machine();
     await m.start(m.input({ approval: 'manual', deleteSource: true }));
     const { proof } = await m.runTo('swap');
@@ -197,7 +197,7 @@ describe('a single migration [OPS-8]', () => {
     expect(await m.send('finalize', await m.decide('finalize'))).toMatchObject({ phase: 'ended' });
   });
 
-  test('is finalized by its policy only after its soak, and rolled back after a failed probe', async () => {
+  test('without an order, an agent refuses to finalize during the soak, and rolls back only after a failed probe', async () => {
     const m = await machine();
     await m.start(
       m.input({ approval: 'none', finalize: 'auto', soakSeconds: 600, probeFailures: 1 }),
@@ -211,7 +211,7 @@ describe('a single migration [OPS-8]', () => {
     expect(await m.send('decideRollback')).toMatchObject({ rollingBack: true });
   });
 
-  test('with a gate in its soak is rolled back without an order, unless no failure may do that', async () => {
+  test('a migration with a soak gate may roll back without an order, unless probeFailures is null', async () => {
     for (const probeFailures of [3, null]) {
       const m = await machine();
       const input = m.input({ approval: 'none', probeFailures });
@@ -221,7 +221,7 @@ describe('a single migration [OPS-8]', () => {
     }
   });
 
-  test('whose key is revoked does not cut over, but rolls back', async () => {
+  test('after the signing key is revoked, an agent refuses the cutover but allows a rollback', async () => {
     const m = await machine();
     await m.start(m.input({ approval: 'none' }));
     await m.revoke('operator');
@@ -231,14 +231,14 @@ describe('a single migration [OPS-8]', () => {
     await m.runTo('ended');
   });
 
-  test('that began unsigned finishes', async () => {
+  test('a migration that began before signing was enforced finishes without orders', async () => {
     const m = await machine();
     await m.own(m.input({ approval: 'manual' }), {}, createHostActivities(m.context));
     await m.runTo('soak');
     expect(await m.send('finalize')).toMatchObject({ phase: 'ended' });
   });
 
-  test('takes no field that would damage its record or outlast it', async () => {
+  test('an agent rejects a fractional step number, a future lease and a replica named ".."', async () => {
     const m = await machine();
     const pause = { ...m.addressee, paused: true, bytesPerSecond: null };
     await m.start(m.input());
@@ -259,7 +259,7 @@ describe('a single migration [OPS-8]', () => {
 describe('the member of a rollout [OPS-8]', () => {
   const ofCluster = { subject: 'cluster/kv', id: 'r' };
 
-  test('is retried after a failure, but not after an operator has rolled it back', async () => {
+  test('a rollout’s start order covers a retry after a failure, but not after an operator’s rollback', async () => {
     const m = await machine();
     const rollout = m.rollout({ approval: 'per-cluster' });
     const signed = await m.signer.cluster(rollout);
@@ -301,7 +301,7 @@ describe('the member of a rollout [OPS-8]', () => {
     expect(await m.own(third, resumed)).toMatchObject({ kind: 'owned' });
   });
 
-  test('rolls back for a deadline that has passed during its probe, but not later', async () => {
+  test('under a deadline, a member may roll back without an order just after its probe, but not later', async () => {
     const m = await machine();
     const rollout = m.rollout({ deadlineSeconds: 3600 });
     await m.own(inputOf(rollout, 'r-s1'), await m.signer.cluster(rollout));
@@ -312,7 +312,7 @@ describe('the member of a rollout [OPS-8]', () => {
     expect(await m.send('decideRollback')).toMatchObject({ rollingBack: true });
   });
 
-  test('that has joined a cluster of a fleet obeys that fleet, except for its approval', async () => {
+  test('a member added to a fleet’s cluster accepts the fleet’s finalize, but not its wave approval', async () => {
     const m = await machine();
     const rollout = m.rollout({ approval: 'per-wave', finalize: 'manual' });
     const before = [{ ...rollout, members: rollout.members.slice(1) }];
@@ -334,7 +334,7 @@ describe('the member of a rollout [OPS-8]', () => {
     expect(await m.send('finalize', final)).toMatchObject({ phase: 'ended' });
   });
 
-  test('is not migrated again, nor after a later migration', async () => {
+  test('a signed start cannot migrate a member twice, or after a later migration has started', async () => {
     const m = await machine();
     const rollout = m.rollout({ finalize: 'per-cluster' });
     const unused = { ...rollout, rolloutId: 'old' };
@@ -350,7 +350,7 @@ describe('the member of a rollout [OPS-8]', () => {
     await expect(late).rejects.toMatchObject(refused('another migration of it has started'));
   });
 
-  test('of a scheduled fleet starts once its run is due and its wave is approved', async () => {
+  test('an agent starts a scheduled fleet’s member only once the run is due and its wave is approved', async () => {
     const m = await machine();
     const policy = { approval: 'per-wave', waves: [{ clusters: 1 }, { clusters: 2 }] } as const;
     const rollout = m.rollout({ ...policy, waves: [...policy.waves] });
@@ -372,7 +372,7 @@ describe('the member of a rollout [OPS-8]', () => {
   });
 
   test.each([1, 2, 5, 3_334])(
-    'proves its place among %i clusters in a short text',
+    'a cluster’s proof of membership among %i clusters is short, and fails if altered',
     async (count) => {
       const rollout = (await machine()).rollout();
       const clusters = Array.from({ length: count }, (_, i) => ({ ...rollout, cluster: `c${i}` }));
@@ -389,7 +389,7 @@ describe('the member of a rollout [OPS-8]', () => {
   );
 });
 
-test('the orders that version 1 of the file has accepted still start their migration', async () => {
+test('signed orders stored in file format 1 still authorize their migration', async () => {
   const store = recordStore((await machine()).context, { replica });
   await mkdir(join(store.directory.root, 'orders'), { recursive: true });
   await copyFile('test/golden/orders-1.json', join(store.directory.root, 'orders', 'r-s1.json'));
@@ -401,7 +401,7 @@ test('the orders that version 1 of the file has accepted still start their migra
   expect(readOrders(Object.values(decisions))).toMatchObject([{ order: { kind: 'approve' } }]);
 });
 
-test('a health answer counts only for its machine, replica and challenge [OPS-9]', async () => {
+test('a signed health answer is valid only for its machine, replica and challenge [OPS-9]', async () => {
   const m = await machine();
   const verifyAnswer = (given: ChallengedAnswer) =>
     createAnswerActivities(m.keyDir).verifyAnswer(given);

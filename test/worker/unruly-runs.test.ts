@@ -33,7 +33,7 @@ async function open() {
 }
 
 describe.skipIf(missing('temporal'))('a run', { timeout: timeLimits.journey }, () => {
-  test('whose task fails is found although each signal resets its attempt', async () => {
+  test('a failing workflow task is detected although each signal resets its attempt count', async () => {
     const { client, start } = await open();
     const run = await start('throwing');
     const failing = await eventually('the failing task', async () => {
@@ -50,7 +50,7 @@ describe.skipIf(missing('temporal'))('a run', { timeout: timeLimits.journey }, (
     expect(failing.reason).toContain('a bug');
   });
 
-  test('whose tasks only time out gets no advice to terminate it, nor does one that has ended', async () => {
+  test('a run whose tasks only time out, or that has ended, gets no advice to terminate it', async () => {
     const client = await connectClient(await sharedTemporal());
     onTestFinished(() => client.connection.close());
     const { namespace } = client.options;
@@ -84,7 +84,7 @@ describe.skipIf(missing('temporal'))('a run', { timeout: timeLimits.journey }, (
     expect(await failingTask(client, described, mismatch)).toBeNull();
   });
 
-  test('that loops ends its worker and is named, before a healthy one is blamed', async () => {
+  test('a workflow in an endless loop ends its worker, which names that workflow and blames no other', async () => {
     const { client, worker, start } = await open();
     await (await start('busy', 0)).result();
     const said = text(worker.stdout);
