@@ -8,7 +8,7 @@ import { restoreSigned, type Carrying } from '../../workflows/shared/signed-orde
 import { nowMs, request } from './situations.ts';
 import { decisionBy } from './standing.ts';
 
-test('a resume must name every operator’s pause, but not that of the fleet [OPS-16]', () => {
+test('a cluster’s resume must name every pause of that cluster, but not its fleet’s pause [OPS-16]', () => {
   const [own, other] = ['ann', 'bob'].map((by) =>
     decisionBy('paused', 'cluster/kv', { by, reason: '' }),
   ) as [Hold, Hold];
@@ -24,13 +24,13 @@ test('a resume must name every operator’s pause, but not that of the fleet [OP
 test.each<[Carrying, Carrying]>([
   [{}, {}],
   [{ signed: { start: 'new' } }, { signed: { start: 'new', approve: 'stored' } }],
-])('a start with %j continues with %j [OPS-16]', (given, expected) => {
+])('a start with the orders %j has %j after a takeover [OPS-16]', (given, expected) => {
   const state = { ...given };
   restoreSigned(state, { start: 'stored', approve: 'stored' });
   expect(state).toEqual(expected);
 });
 
-test('a lock remembers each holder that has left the group, and no other [I14]', () => {
+test('a group’s lock remembers exactly the holders that have left the group [I14]', () => {
   const state = new GroupState({ group: 'kv' }, nowMs);
   for (const member of ['n1', 'n2', 'n3']) grant(state, request(member), nowMs);
   takeDeparture(state, 'replica/kv/n3');

@@ -40,13 +40,13 @@ const rows: [string, Setup][] = [
   ['whose rollback was cancelled', ofMember('n2', { back, turn: { is: 'cancelled' } })],
 ];
 
-test.each(rows)('only one invariant notices its violation: %s', (text, violate) => {
+test.each(rows)('a bad cluster state breaks only the invariant "%s"', (text, violate) => {
   const state = cluster({}, (one) => ['n2', 'n3'].map((name) => reports(one, name, soaks)));
   violate(state);
   expect(brokenInvariants(clusterInvariants, state)).toEqual([expect.stringContaining(text)]);
 });
 
-test('every invariant has a row', () => {
+test('every cluster invariant has a test that violates it', () => {
   const texts = Object.keys(clusterInvariants);
   expect(texts.filter((text) => !rows.some(([part]) => text.includes(part)))).toEqual([]);
 });

@@ -22,21 +22,21 @@ import { stand } from './standing.ts';
 
 const beginning: readonly Row[] = [
   [
-    'members are found first',
+    'a new rollout first looks for its members’ migrations',
     {},
     (one) => (edit(one.stages).lifecycle = { is: 'finding', hasAsked: false, away: [] }),
     { do: 'find-members' },
   ],
   [
-    'then all are checked',
+    'a rollout that has found its members runs the preflight',
     {},
     (one) => (edit(one.stages).preflight = { is: 'due' }),
     { do: 'preflight' },
   ],
-  ['the first in order begins', {}, () => {}, { do: 'begin', member: 'n2' }],
-  ['a check that is seconds old is made again', {}, (one) => age(one), { do: 'check-group' }],
+  ['a rollout begins with its first member', {}, () => {}, { do: 'begin', member: 'n2' }],
+  ['a stale health check is repeated', {}, (one) => age(one), { do: 'check-group' }],
   [
-    'so is one from before another member moved [ROLL-3]',
+    'a health check is repeated if another member has migrated since [ROLL-3]',
     {},
     (one) => {
       if (one.checks.group)
@@ -46,40 +46,40 @@ const beginning: readonly Row[] = [
     { do: 'check-group' },
   ],
   [
-    'nobody begins outside of the windows',
+    'no member begins outside the maintenance windows',
     { windows: [{ from: '02:00', to: '04:00' }] },
     (one) => {
       edit(one).window = { isOpen: false, changesAtMs: nowMs + 9, untilMs: nowMs + 9 };
     },
     { ...waits('window'), untilMs: nowMs + 9 },
   ],
-  ['nor in a pause', {}, (one) => stand(one, 'paused'), waits('paused')],
+  ['no member begins during a pause', {}, (one) => stand(one, 'paused'), waits('paused')],
   [
-    'nor after the deadline',
+    'members that have not begun by the deadline are skipped',
     { deadlineSeconds: 1 },
     (one) => Object.assign(one, { startedMs: nowMs - 2000 }),
     { do: 'leave-out', reason: expect.any(String) },
   ],
   [
-    'nor while another member is away [ROLL-3]',
+    'no member begins while another member is unreachable [ROLL-3]',
     {},
     (one) => change(one, 'n3', { raft: null, problem: 'no answer' }),
     waits('health', 'n3: no answer'),
   ],
   [
-    'nor while another is in transition [I14]',
+    'no member begins while another member is in transition [I14]',
     {},
     (one) => change(one, 'n3', { halfWay: 'copy' }),
     waits('health', 'n3: it is in transition'),
   ],
   [
-    'a program is replaced only once that is approved',
+    'a binary upgrade waits for approval before its first member begins',
     { shape: 'binary', target: null, approval: 'per-cluster' },
     () => {},
     waits('approval'),
   ],
   [
-    'the leader hands over before it begins [ROLL-3]',
+    'the leader transfers its leadership before it is migrated [ROLL-3]',
     {},
     (one) => {
       for (const name of ['n2', 'n3']) reports(one, name, soaks);
@@ -88,7 +88,7 @@ const beginning: readonly Row[] = [
     { do: 'transfer', from: 'n1', to: 'n2', isRollback: false },
   ],
   [
-    'one that has just been asked gets some time',
+    'a rollout waits for a leader that it has just asked to step down',
     {},
     (one) => {
       edit(one.checks).order = ['n1'];
@@ -97,7 +97,7 @@ const beginning: readonly Row[] = [
     waits('health', 'n1 is the leader'),
   ],
   [
-    'its successor is asked at once',
+    'a new leader that is next to migrate is asked to step down at once',
     {},
     (one) => {
       edit(one.checks).order = ['n1'];
@@ -106,13 +106,13 @@ const beginning: readonly Row[] = [
     { do: 'transfer', from: 'n1' },
   ],
   [
-    'nobody counts as a follower by a check from before a handover [ROLL-3]',
+    'the group’s health is checked again after a leadership transfer [ROLL-3]',
     {},
     (one) => (edit(one).transfer = { atMs: nowMs, from: 'n1', problem: null }),
     { do: 'check-group' },
   ],
   [
-    'a member that has reported its end is not waited for',
+    'a rollout that looks for its members does not wait for one that has ended',
     {},
     (one) => {
       edit(one.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
@@ -121,7 +121,7 @@ const beginning: readonly Row[] = [
     { do: 'go-on' },
   ],
   [
-    'a second step waits for a slot of its fleet',
+    'a staged rollout waits for a slot from its fleet before its second step',
     { shape: 'staged' },
     (one) => {
       edit(one.fleet).needsSlot = true;
@@ -133,19 +133,19 @@ const beginning: readonly Row[] = [
 
 const moving: readonly Row[] = [
   [
-    'a member under way is waited for',
+    'a rollout waits while a member is being migrated',
     {},
     (one) => reports(one, 'n2'),
     waits('member', 'n2 is being migrated'),
   ],
   [
-    'its cutover is permitted in a sound group',
+    'a member’s cutover is permitted if its group is healthy',
     {},
     (one) => reports(one, 'n2', asksToCutOver),
     { do: 'permit', member: 'n2', proof },
   ],
   [
-    'and at once again, if its workflow was started again meanwhile',
+    'a cutover is permitted again at once if the member’s workflow has restarted',
     {},
     (one) => {
       edit(reports(one, 'n2', asksToCutOver).ordered).granted = {
@@ -158,13 +158,13 @@ const moving: readonly Row[] = [
     { do: 'permit', member: 'n2', proof },
   ],
   [
-    'so is its stop, without a proof yet',
+    'a member’s stop is permitted in a healthy group, without a proof',
     {},
     (one) => reports(one, 'n2', { phase: null, waiting: waiting('approval') }),
     { do: 'permit', member: 'n2', proof: null },
   ],
   [
-    'but not in a pause [OPS-3]',
+    'a member’s cutover is not permitted during a pause [OPS-3]',
     {},
     (one) => {
       reports(one, 'n2', asksToCutOver);
@@ -173,19 +173,19 @@ const moving: readonly Row[] = [
     waits('paused'),
   ],
   [
-    'nor before an operator has approved it',
+    'a live member’s cutover waits for an operator’s approval',
     { approval: 'per-cluster' },
     (one) => (edit(reports(one, 'n2', asksToCutOver).checked).mode = 'live'),
     waits('approval'),
   ],
   [
-    'but a member that was found stopped is started instead of waiting for that',
+    'a stopped member is rolled back instead of staying down to wait for approval',
     { approval: 'per-cluster' },
     (one) => reports(one, 'n2', asksToCutOver),
     { do: 'roll-back', member: 'n2' },
   ],
   [
-    'nor, if it is live, while another member lags [ROLL-3]',
+    'a live member’s cutover waits while another member lags [ROLL-3]',
     { maxLagEntries: 2 },
     (one) => {
       edit(reports(one, 'n2', asksToCutOver).checked).mode = 'live';
@@ -195,7 +195,7 @@ const moving: readonly Row[] = [
     waits('health', 'n3: it is 9 committed entries behind'),
   ],
   [
-    'what was permitted is not permitted again at once',
+    'a cutover that was just permitted is not permitted a second time',
     {},
     (one) => {
       edit(reports(one, 'n2', asksToCutOver).ordered).granted = { digest: 'd', atMs: nowMs - 1 };
@@ -203,7 +203,7 @@ const moving: readonly Row[] = [
     waits('member', 'has been approved'),
   ],
   [
-    'under "detach" a window that has ended takes the mirror [ROLL-6]',
+    'with atWindowEnd "detach", a member is rolled back when the window closes [ROLL-6]',
     { atWindowEnd: 'detach', windows: [{ from: '02:00', to: '04:00' }] },
     (one) => {
       reports(one, 'n2', asksToCutOver);
@@ -212,7 +212,7 @@ const moving: readonly Row[] = [
     { do: 'roll-back', member: 'n2', back: expect.objectContaining({ next: 'again' }) },
   ],
   [
-    'at the deadline what has not been cut over goes back',
+    'at the deadline, a member that has not cut over is rolled back and skipped',
     { deadlineSeconds: 1 },
     (one) => {
       reports(one, 'n2', asksToCutOver);
@@ -221,13 +221,13 @@ const moving: readonly Row[] = [
     { do: 'roll-back', member: 'n2', back: expect.objectContaining({ next: 'skip' }) },
   ],
   [
-    'a migration whose workflow was terminated is started again [OPS-6]',
+    'a member’s migration is started again if its workflow was terminated [OPS-6]',
     {},
     (one) => (edit(reports(one, 'n2').contact).state = 'lost'),
     { do: 'attach', member: 'n2' },
   ],
   [
-    'one that has been silent for long is asked',
+    'a rollout contacts a migration that has been silent for ten minutes',
     {},
     (one) => (edit(reports(one, 'n2').contact).sinceMs = nowMs - 600_000),
     { do: 'attach', member: 'n2' },
@@ -242,13 +242,13 @@ const failing: readonly Row[] = [
     { do: 'handle-failure', member: 'n2' },
   ],
   [
-    'until an operator has decided',
+    'after a member has failed, the rollout waits for an operator',
     {},
     (one) => (edit(reports(one, 'n2', { waiting: waiting('failed') }).failure).isHandled = true),
     waits('stopped', 'n2: why'),
   ],
   [
-    'so does one that rolls back by itself',
+    'a member that rolls back by itself stops the rollout',
     {},
     (one) => {
       edit(reports(one, 'n2', { outcome: 'rolled-back', reason: 'differs' }).failure).isHandled =
@@ -266,7 +266,7 @@ function finalizedAgo(state: ClusterState, agoMs: number): void {
 
 const ending: readonly Row[] = [
   [
-    'all that have moved soak together',
+    'a rollout waits while all its migrated members soak together',
     {},
     (one) => {
       for (const name of names) reports(one, name, { phase: 'soak' });
@@ -274,14 +274,19 @@ const ending: readonly Row[] = [
     waits('soak', 'n1, n2, n3 soak'),
   ],
   [
-    'then their sources are kept until an operator finalizes',
+    'with manual finalize, a rollout waits for an operator after the soak',
     { finalize: 'manual' },
     (one) => all(one, soaks),
     waits('finalize'),
   ],
-  ['or the policy does', { finalize: 'per-cluster' }, (one) => all(one, soaks), { do: 'end-soak' }],
   [
-    'but not while one is unwell',
+    'with finalize "per-cluster", a rollout ends its soak by itself',
+    { finalize: 'per-cluster' },
+    (one) => all(one, soaks),
+    { do: 'end-soak' },
+  ],
+  [
+    'a rollout does not finalize automatically while a member is unhealthy',
     { finalize: 'per-cluster' },
     (one) => {
       all(one, soaks);
@@ -290,7 +295,7 @@ const ending: readonly Row[] = [
     waits('finalize', '; but n2: no answer'),
   ],
   [
-    'the order is sent to each',
+    'a requested finalize is sent to the soaking members',
     {},
     (one) => {
       all(one, soaks);
@@ -298,22 +303,22 @@ const ending: readonly Row[] = [
     },
     { do: 'finalize' },
   ],
-  ['it has ten minutes', {}, (one) => finalizedAgo(one, 599_999), waits('member', 'finalizing')],
-  ['and is then sent again', {}, (one) => finalizedAgo(one, 600_000), { do: 'finalize' }],
+  ['finalize gets 10 min', {}, (one) => finalizedAgo(one, 599_999), waits('member', 'finalizing')],
+  ['an overdue finalize is resent', {}, (one) => finalizedAgo(one, 600_000), { do: 'finalize' }],
   [
-    'all are final',
+    'a rollout ends as finalized once all its members are finalized',
     {},
     (one) => all(one, { outcome: 'finalized' }),
     { do: 'end', outcome: 'finalized' },
   ],
   [
-    'a rollout in two steps begins the second [ROLL-1]',
+    'a staged rollout begins its second step once all members are finalized [ROLL-1]',
     { shape: 'staged' },
     (one) => all(one, { outcome: 'finalized' }),
     { do: 'begin-second-step' },
   ],
   [
-    'whose rollback leaves the storages moved',
+    'a staged rollout that is rolled back in its second step ends as partly migrated',
     { shape: 'staged' },
     (one) => {
       edit(one).members = one.members.map(({ spec }) => new Member(spec, 'binary'));
@@ -331,7 +336,7 @@ const ending: readonly Row[] = [
     { do: 'end', outcome: 'rolled-back' },
   ],
   [
-    'abandoned, it ends whatever it waits for',
+    'an abandoned rollout ends at once, even while a member is migrating',
     {},
     (one) => {
       reports(one, 'n2');
@@ -352,10 +357,10 @@ function age(state: ClusterState): void {
 
 describe('a rollout of a cluster', () => {
   describe.each([
-    ['that begins', beginning],
-    ['under way', moving],
-    ['that fails', failing],
-    ['that ends', ending],
+    ['at its start', beginning],
+    ['in progress', moving],
+    ['after a failure', failing],
+    ['at its end', ending],
   ])('%s', (_name, rows) => {
     test.each(rows)('%s', (_situation, policy, more, expected) => {
       const state = cluster(policy, more);
@@ -363,7 +368,7 @@ describe('a rollout of a cluster', () => {
     });
   });
 
-  test('sends the lift to a member that reached its soak as it was paused and throttled', () => {
+  test('a resume reaches a member that began its soak while it was paused and throttled', () => {
     const state = cluster({}, (one) => reports(one, 'n2'));
     clusterRequests.pause.apply(state, { ...asked, operationId: '1' });
     sendOrder(state, reports(state, 'n2', soaks), {
@@ -377,7 +382,7 @@ describe('a rollout of a cluster', () => {
     expect(state.orders).toMatchObject([{ to: 'n2', order: { order: 'decide' } }]);
   });
 
-  test.each(['n2', 'n3'])('hands the leadership to %s, if only that one was migrated', (to) => {
+  test.each(['n2', 'n3'])('leadership goes to %s if it is the only migrated member', (to) => {
     const state = cluster({}, (one) => {
       for (const member of one.members.slice(1)) edit(member).stage = 'skipped';
       Object.assign(reports(one, to, soaks), { stage: 'soaking', movedAs: 1 });
@@ -386,14 +391,14 @@ describe('a rollout of a cluster', () => {
     expect(nextAction(state, nowMs)).toMatchObject({ do: 'transfer', from: 'n1', to });
   });
 
-  test('does not report a soak between its last member and its end', () => {
+  test('once all members are finalized, a rollout reports "finalizing" and not "soaking"', () => {
     const state = cluster({}, (one) => all(one, soaks));
     expect(stageOf(state, nowMs)).toBe('soaking');
     all(state, { outcome: 'finalized' });
     expect(stageOf(state, nowMs)).toBe('finalizing');
   });
 
-  test('whatever it waits for, it notices the end of its window and its deadline', () => {
+  test('a waiting rollout wakes up when its window closes and at its deadline', () => {
     const state = cluster({ approval: 'per-cluster', deadlineSeconds: 60 }, (one) =>
       reports(one, 'n2', asksToCutOver),
     );

@@ -1,4 +1,4 @@
-/** Each part of a rollout's state has one owner. The types enforce that, apart from these ways. */
+/** Each part of a rollout's state has one owner. These tests cover what types cannot enforce. */
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { expect, test } from 'vitest';
 
@@ -6,7 +6,7 @@ import { sourceFiles } from '../tidy/source-files.ts';
 import { described } from './fleet-states.ts';
 import { cluster, migration } from './situations.ts';
 
-test('a rollout has at most 27 fields, and a member at most 20', () => {
+test('a rollout’s state has at most 27 fields, and a member’s at most 20', () => {
   const state = cluster();
   expect(Object.keys(state).length).toBeLessThanOrEqual(27);
   expect(state.members.map((member) => Object.keys(member).length <= 20)).toEqual([
@@ -16,13 +16,13 @@ test('a rollout has at most 27 fields, and a member at most 20', () => {
   ]);
 });
 
-test('a fleet has at most 25 fields, and a migration at most 38', () => {
+test('a fleet’s state has at most 25 fields, and a migration’s at most 38', () => {
   const migrating = new ReplicaState({ input: migration(), inputDigest: '' }, 0);
   expect(Object.keys(described({})).length).toBeLessThanOrEqual(25);
   expect(Object.keys(migrating).length).toBeLessThanOrEqual(38);
 });
 
-test('only the owners in parts/ and member/, and state.ts, write to `readonly` state', () => {
+test('among the top-level files of workflows/cluster, only state.ts bypasses `readonly`', () => {
   const getsPast = sourceFiles(['.ts'])
     .filter(({ path }) => /^workflows\/cluster\/[^/]+$/.test(path))
     .filter(({ text }) => /Object\.assign\(|Reflect\.set\(|-readonly/.test(text));

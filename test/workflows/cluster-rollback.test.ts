@@ -8,7 +8,7 @@ import { stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { asked, change, reports, soaks, waiting, waits, type Row } from './cluster-rows.ts';
 import { cluster, edit, nowMs, raft } from './situations.ts';
 
-/** n2 has failed a minute ago, and was told to go back so long ago. */
+/** n2 failed a minute ago, and was ordered to roll back `agoMs` ago. */
 function toldToGoBack(state: ClusterState, agoMs: number): void {
   const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
   edit(reports(state, 'n2', { waiting: failed })).back = {
@@ -20,7 +20,7 @@ function toldToGoBack(state: ClusterState, agoMs: number): void {
 
 const operation = { by: 'test', operationId: 'o1' };
 
-/** n2 and n3 soaked and were to go back. n3 began to, and an operator has cancelled that. */
+/** n2 and n3 soaked and were ordered to roll back. n3 began, and an operator cancelled that. */
 function cancelled(state: ClusterState): void {
   for (const name of ['n2', 'n3']) reports(state, name, soaks);
   rollBack(state, null, asked);
@@ -31,10 +31,20 @@ function cancelled(state: ClusterState): void {
 }
 
 const goingBack: readonly Row[] = [
-  ['one that had failed gets time to answer', {}, (one) => toldToGoBack(one, 0), waits('member')],
-  ['but not for ever', {}, (one) => toldToGoBack(one, 15_000), waits('failed', 'cannot roll back')],
   [
-    'a step that fails on the way back needs an operator',
+    'a failed member gets time to begin its rollback',
+    {},
+    (one) => toldToGoBack(one, 0),
+    waits('member'),
+  ],
+  [
+    'a failed member that has not begun its rollback after 15 s needs an operator',
+    {},
+    (one) => toldToGoBack(one, 15_000),
+    waits('failed', 'cannot roll back'),
+  ],
+  [
+    'a step that fails during a member’s rollback needs an operator',
     {},
     (one) => {
       toldToGoBack(one, 100);
@@ -43,7 +53,7 @@ const goingBack: readonly Row[] = [
     waits('failed', 'n2 cannot roll back: why'),
   ],
   [
-    'one that only takes long does not',
+    'a member’s rollback that is only slow needs no operator',
     {},
     (one) => {
       toldToGoBack(one, 50_000);
@@ -52,7 +62,7 @@ const goingBack: readonly Row[] = [
     waits('member', 'n2 is rolling back'),
   ],
   [
-    'all go back, the newest first [CUT-5]',
+    'a cluster’s rollback begins with the member that was migrated last [CUT-5]',
     {},
     (one) => {
       for (const name of ['n2', 'n3']) reports(one, name, soaks);
@@ -61,7 +71,7 @@ const goingBack: readonly Row[] = [
     { do: 'roll-back', member: 'n3', back: expect.objectContaining(asked) },
   ],
   [
-    'whoever is under way before one that serves',
+    'a member in progress is rolled back before a member that is serving',
     {},
     (one) => {
       reports(one, 'n2', soaks);
@@ -71,7 +81,7 @@ const goingBack: readonly Row[] = [
     { do: 'roll-back', member: 'n3', back: expect.objectContaining({ next: 'again' }) },
   ],
   [
-    'one that serves leaves only a sound group [I14]',
+    'a serving member is rolled back only while the other members are healthy [I14]',
     {},
     (one) => {
       reports(one, 'n2', soaks);
@@ -81,7 +91,7 @@ const goingBack: readonly Row[] = [
     waits('health', 'n3: no answer'),
   ],
   [
-    'but what is wrong with itself keeps it from nothing',
+    'a member’s own bad health does not delay its rollback',
     {},
     (one) => {
       reports(one, 'n2', soaks);
@@ -97,7 +107,7 @@ const goingBack: readonly Row[] = [
     waits('stopped', 'n3: its rollback was cancelled'),
   ],
   [
-    'ordered again, it waits for a sound group',
+    'a cancelled rollback that is requested again waits for a healthy group',
     {},
     (one) => {
       cancelled(one);
@@ -107,7 +117,7 @@ const goingBack: readonly Row[] = [
     waits('health', 'n1: no answer'),
   ],
   [
-    'a later pause holds the next member',
+    'a pause after a rollback request keeps the next member from rolling back',
     {},
     (one) => {
       reports(one, 'n2', soaks);
@@ -117,7 +127,7 @@ const goingBack: readonly Row[] = [
     waits('paused'),
   ],
   [
-    'an earlier pause does not',
+    'a pause from before a rollback request does not delay that rollback',
     {},
     (one) => {
       reports(one, 'n2', soaks);
@@ -127,26 +137,26 @@ const goingBack: readonly Row[] = [
     { do: 'roll-back', member: 'n2' },
   ],
   [
-    'before any has begun there is nothing to undo',
+    'a rollback before any member has begun ends the rollout as rolled back',
     {},
     (one) => rollBack(one, null, asked),
     { do: 'end', outcome: 'rolled-back' },
   ],
 ];
 
-describe('a rollout of a cluster that goes back', () => {
+describe('the rollback of a cluster', () => {
   test.each(goingBack)('%s', (_situation, policy, more, expected) => {
     expect(nextAction(cluster(policy, more), nowMs)).toEqual(expect.objectContaining(expected));
   });
 
-  test('keeps its slot while a member that is to be tried again goes back by itself', () => {
+  test('a cluster keeps its fleet slot while a member that will be retried rolls back by itself', () => {
     const state = cluster({}, (one) => continueMember(reports(one, 'n2', { rollingBack: true })));
     expect(stageOf(state, nowMs)).toBe('moving');
     reports(state, 'n2', { rollingBack: true, waiting: waiting('failed') });
     expect(stageOf(state, nowMs)).toBe('failed');
   });
 
-  test('keeps its slot when a member that failed in its rollback is resumed, until it fails anew', () => {
+  test('after a failed rollback is resumed, the cluster keeps its fleet slot until the member fails again', () => {
     const failed = { rollingBack: true, waiting: waiting('failed') };
     const state = cluster({}, (one) => reports(one, 'n2', failed));
     clusterRequests.resume.apply(state, operation);
@@ -157,7 +167,7 @@ describe('a rollout of a cluster that goes back', () => {
     expect(stageOf(state, nowMs)).toBe('failed');
   });
 
-  test('does not count as failed between its last member and its end', () => {
+  test('after its last member has rolled back, a cluster reports "rolling-back" and not "failed"', () => {
     const state = cluster({}, (one) => {
       reports(one, 'n2', soaks);
       rollBack(one, null, asked);

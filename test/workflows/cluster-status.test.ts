@@ -1,4 +1,4 @@
-/** What a rollout says of itself: to a program that steers it, and to an operator. */
+/** What a rollout reports about itself to a program that steers it, and to an operator. */
 import { describe, expect, test } from 'vitest';
 
 import { clusterAccounts } from '../../workflows/cluster/accounts.ts';
@@ -26,7 +26,7 @@ function found(state: ClusterState, members: readonly string[], more: object = {
   edit(state.departed).search = { sinceMs: nowMs, members, ...more };
 }
 
-test('a rollout keeps its slot if its last member soaks after an order to begin again', () => {
+test('a rollout keeps its fleet slot while its last member soaks but must be migrated again', () => {
   const state = cluster({}, allSoak);
   expect(stageOf(state, nowMs)).toBe('soaking');
   edit(memberOf(state, 'n3')).back = { ...asked, next: 'again', sentMs: nowMs };
@@ -42,10 +42,14 @@ describe('the standing', () => {
 
   test.each<[string, Setup, object]>([
     ['a failure', () => {}, {}],
-    ['another wait', (state) => [held(state), shows(state, 'paused')], { waitsFor: 'paused' }],
+    [
+      'a pause ahead of a leader that keeps returning',
+      (state) => [held(state), shows(state, 'paused')],
+      { waitsFor: 'paused' },
+    ],
     ['a leader that keeps coming back', held, { waitsFor: 'step-downs' }],
     [
-      'a failure of the rollback that followed that',
+      'a rollback that has failed after repeated step-downs',
       (state) => [held(state), reports(state, 'n2'), rollBack(state, null, asked)],
       { isRollingBack: true },
     ],
@@ -59,17 +63,21 @@ describe('the standing', () => {
     ],
     ['a member to finalize', (state) => reports(state, 'n2', soaks), { mayFinalize: true }],
     [
-      'none once that was requested',
+      'no member to finalize once a finalize was requested',
       (state) => (edit(reports(state, 'n2', soaks).ordered).final = { by: 'ada', sentMs: null }),
       {},
     ],
-    ['a refusal', (state) => (edit(state.finalizing).refusal = refusal), { refusedMs: nowMs }],
     [
-      'none that is retried by itself',
+      'a refused finalize',
+      (state) => (edit(state.finalizing).refusal = refusal),
+      { refusedMs: nowMs },
+    ],
+    [
+      'no refused finalize if that is retried automatically',
       (state) => (edit(state.finalizing).refusal = { ...refusal, repeatsFor: 'ada' }),
       {},
     ],
-  ])('shows %s', (_what, setup, more) => {
+  ])('a rollout’s summary for programs shows %s', (_what, setup, more) => {
     const state = cluster({}, (one) => shows(one, 'failed'));
     setup(state);
     expect(clusterStanding(state, true)).toEqual({ ...usual, waitsFor: 'failed', ...more });
@@ -80,7 +88,7 @@ describe('the standing', () => {
 describe('the status', () => {
   const missing = { reason: 'The configuration is lost', remedy: 'Restore it.', sinceMs: 1 };
 
-  test('of an unread rollout fails with the cause', () => {
+  test('the status of a rollout that has not read its configuration fails with the cause', () => {
     const rollout = { kind: 'snapshot', snapshot: 'digest', cluster: 'kv' } as const;
     const state = new ClusterState({ rollout, coordinator: null }, nowMs);
     expect(() => clusterStatus(state, nowMs)).toThrow('has not been read yet');
@@ -91,7 +99,7 @@ describe('the status', () => {
     expect(waitingOf(state)?.reason).toBe('waiting for the control plane’s store: it is down');
   });
 
-  test('drops the wait of the soak at a rollback, unless a member has left', () => {
+  test('after a rollback request, the status no longer waits for the soak, but still shows a departed member', () => {
     const state = cluster({}, allSoak);
     shows(state, 'soak');
     rollBack(state, null, asked);
@@ -100,21 +108,21 @@ describe('the status', () => {
     expect(clusterStatus(state, nowMs).waiting?.reason).toBe('n2 has left the Raft configuration');
   });
 
-  test('drops a refused finalize once the outcome is decided', () => {
+  test('the status stops showing a refused finalize once the rollout’s outcome is decided', () => {
     const state = cluster({}, (one) => (edit(one.finalizing).refusal = refusal));
     expect(clusterStatus(state, nowMs).finalizeRefusal?.reason).toBe(refusal.reason);
     becomeRecording(state, null);
     expect(clusterStatus(state, nowMs)).not.toHaveProperty('finalizeRefusal');
   });
 
-  test('counts a member that was at its target as moved, but not one that was spared', () => {
+  test('a member already on its target counts as moved, but not one with too little to reclaim', () => {
     const state = cluster();
     becomeUnneeded(memberOf(state, 'n2'), null);
     becomeUnneeded(memberOf(state, 'n3'), 'too little is reclaimable');
     expect(movedCount(state)).toBe(1);
   });
 
-  test('shows an alarm only while the rollout waits for its members [DUAL-8]', () => {
+  test('the status shows a member’s alarm during the soak, but an approval takes precedence [DUAL-8]', () => {
     const state = cluster({}, (one) => (edit(reports(one, 'n2', soaks).details).alarms = ['a']));
     expect(attentionOf(state)).toEqual({});
     shows(state, 'soak');
@@ -123,11 +131,11 @@ describe('the status', () => {
     expect(attentionOf(state).attention?.reason).toBe('why');
   });
 
-  test('needs no attention before the loop has decided on a wait', () => {
+  test('a departed member needs no attention until the rollout has begun to wait', () => {
     expect(attentionOf(cluster({}, (one) => found(one, ['n2'])))).toEqual({});
   });
 
-  test('refers to a silent machine only if its member has not reported [OPS-16]', () => {
+  test('the status asks for a query of an unreachable machine only if its member has not reported [OPS-16]', () => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     const away = ['n2', 'n3'].map((host) => ({ host, reason: '' }));
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: false, away };
@@ -135,7 +143,7 @@ describe('the status', () => {
     expect(clusterAccounts(state).slice(1)).toEqual([{ subject: 'replica/kv/n3', ask: 'n3' }]);
   });
 
-  test('in a rollback offers a resume for a failed migration only if that still runs', () => {
+  test('during a rollback, the status marks a member as failed only if its migration still runs', () => {
     const state = cluster({}, (one) => reports(one, 'n1', soaks));
     reports(state, 'n2', { waiting: waiting('failed') });
     reports(state, 'n3', { phase: 'ended', outcome: 'rolled-back' });
@@ -152,7 +160,7 @@ describe('the advice on members that are gone [ROLL-9]', () => {
     [['n2', 'n3'], [], 'n2, n3 were deleted', false],
     [['n2', 'n3'], ['n1'], 'n2, n3 were deleted', true],
     [names, [], 'the group was deleted', true],
-  ])('names the deleted %j, with %j finalized', (deleted, ended, reason, isWhole) => {
+  ])('the advice names the deleted %j (finalized: %j)', (deleted, ended, reason, isWhole) => {
     const state = cluster({}, allSoak);
     for (const name of ended) reports(state, name, finalized);
     found(state, deleted, { deleted });
@@ -165,7 +173,7 @@ describe('the advice on members that are gone [ROLL-9]', () => {
   test.each([
     [soaks, 'wait, because skipReplacedAfterSeconds gives n2 up'],
     [{ waiting: waiting('failed') }, 'check whether the group’s new server has replaced n2.'],
-  ])('promises to give up only a soaking member', (sent, start) => {
+  ])('the advice promises an automatic skip only for a soaking member', (sent, start) => {
     const state = cluster({ skipReplacedAfterSeconds: 60 }, (one) => reports(one, 'n2', sent));
     found(state, ['n2'], { hasNewServer: true });
     expect(departureAdvice(state)?.remedy.slice(0, start.length)).toBe(start);

@@ -42,18 +42,18 @@ describe('n2 is to roll back while n3 is down [ROLL-6]', () => {
     ['runs again, and has not read its record', [{}, { ...fails, phase: null }], forHealth],
     ['has failed in its soak', [{ ...fails, phase: 'soak' }], forHealth],
     ['rolls back by itself', [{ rollingBack: true }], forHealth],
-  ])('the wait asks for a repair only if n3 cannot return: it %s', (_how, sent, expected) => {
+  ])('n2’s rollback waits for a repair or health if n3 %s', (_how, sent, expected) => {
     expect(nextAction(besideN3(sent), nowMs)).toEqual(expected);
   });
 
-  test('a wait for the lock names the failed holder', () => {
+  test('a rollback that waits for the group’s lock names the failed member that holds it', () => {
     const state = besideN3([fails]);
     ordered(state, 'n2', 0);
     reports(state, 'n2', { phase: 'soak', waiting: { ...fails.waiting, kind: 'lease' } });
     expect(nextAction(state, nowMs)).toEqual(afterN3('why', Infinity));
   });
 
-  test('a resume restarts the lost run of n3, but no run that blocks nobody', () => {
+  test('a resume restarts a member’s lost migration only if that blocks another member’s rollback', () => {
     const retried = (sent: Reports) =>
       retriedByResume(besideN3(sent)).map((one) => one.spec.member);
     expect([retried([{}, runFails]), retried([runFails])]).toEqual([['n3'], []]);
@@ -69,14 +69,14 @@ describe('a member that was ordered to roll back', () => {
     ['has 15 s to begin', false, 14_999, goes(nowMs + 1)],
     ['is stuck if it has not begun by then', false, 15_000, stuck],
     ['is not stuck if it has begun', true, 15_000, goes()],
-  ])('after a failure %s', (_what, rollingBack, agoMs, expected) => {
+  ])('a failed member that must roll back %s', (_what, rollingBack, agoMs, expected) => {
     const state = cluster();
     noteResume(reports(state, 'n2', { ...fails, rollingBack }));
     ordered(state, 'n2', agoMs);
     expect(nextAction(state, nowMs)).toEqual(expected);
   });
 
-  test('gets an order that had no effect again, even out of its turn', () => {
+  test('a rollback order that had no effect for 15 s is sent again, even out of turn', () => {
     const state = cluster();
     for (const name of ['n2', 'n3']) reports(state, name, soaks);
     ordered(state, 'n3', 0);
@@ -84,7 +84,7 @@ describe('a member that was ordered to roll back', () => {
     expect(nextAction(state, nowMs)).toEqual({ do: 'roll-back', member: 'n2', back: out });
   });
 
-  test('is skipped, and has not failed, if an operator ends its migration by hand', () => {
+  test('a member whose migration an operator ends by hand during a rollback is skipped, not failed', () => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     ordered(state, 'n2', 0);
     const { stage, reason, movedAs } = reports(state, 'n2', adopted);
@@ -104,7 +104,7 @@ describe('the decision to roll back [CUT-5]', () => {
       'rolled-back',
       null,
     ],
-  ])('is repeated after a cancel, for a member that %s', (_how, sent, stage, movedAs) => {
+  ])('a cancelled rollback can be repeated for a member that %s', (_how, sent, stage, movedAs) => {
     const state = cluster();
     const member = Object.assign(memberOf(state, 'n2'), { migrationId: 'r-s1' });
     cancelRollback(member);
@@ -113,14 +113,14 @@ describe('the decision to roll back [CUT-5]', () => {
     expect(member).toMatchObject({ stage, movedAs, turn: { is: 'forward' }, back: out });
   });
 
-  test('has nothing to undo in a member that never began, whose retry is its first attempt', () => {
+  test('a member that is rolled back before it began keeps attempt number 1 when it is retried', () => {
     const state = cluster({}, (one) => rollBack(one, 'n2', asked));
     expect(stagesOf(state)).toBe('pending rolled-back pending');
     retry(memberOf(state, 'n2'));
     expect(memberOf(state, 'n2')).toMatchObject({ stage: 'pending', attempt: 1, back: null });
   });
 
-  test('leaves a member alone that was repaired by hand', () => {
+  test('a cluster’s rollback skips a member that was repaired by hand', () => {
     const state = cluster({}, (one) => reports(one, 'n2', adopted));
     expect(stagesOf(state)).toBe('pending failed pending');
     rollBack(state, null, asked);
@@ -128,7 +128,7 @@ describe('the decision to roll back [CUT-5]', () => {
     expect(nextAction(state, nowMs)).toEqual({ do: 'end', outcome: 'rolled-back' });
   });
 
-  test('still concerns all members after one was named', () => {
+  test('a rollback of one member does not narrow an earlier rollback of all members', () => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     const later = { by: 'ada', reason: 'n2 first' };
     rollBack(state, null, asked);
@@ -139,7 +139,7 @@ describe('the decision to roll back [CUT-5]', () => {
   test.each<[string, (state: ClusterState) => void, object]>([
     ['the member, if that began by itself', () => {}, { by: 'quorumshift', reason: 'its own' }],
     ['the requester, if the rollout ordered it', (state) => ordered(state, 'n2', 0), asked],
-  ])('attributes a running rollback to %s', (_whom, more, decision) => {
+  ])('a rollback in progress is attributed to %s', (_whom, more, decision) => {
     const state = cluster({}, (one) =>
       reports(one, 'n2', { rollingBack: true, reason: 'its own' }),
     );
@@ -148,7 +148,7 @@ describe('the decision to roll back [CUT-5]', () => {
     expect(memberOf(state, 'n2').back).toEqual({ ...out, ...decision, sentMs: null });
   });
 
-  test('withdraws an earlier retry', () => {
+  test('a rollback request cancels an earlier request to retry the member', () => {
     const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
     rollBack(state, 'n2', asked);
     expect(reports(state, 'n2', { phase: 'ended', outcome: 'rolled-back' }).stage).toBe(

@@ -56,7 +56,7 @@ function byResume(state: ClusterState): void {
 }
 
 describe('a new workflow [OPS-16]', () => {
-  test('ignores another input that is stored under the id of its fleet [OPS-17]', () => {
+  test('a fleet’s cluster ignores stored decisions that belong to a different input [OPS-17]', () => {
     const state = cluster({}, byFleet);
     resumed(state, { ...kept({ rollback: asked }), difference: 'the policy differs' });
     expect(state.stages.direction).toEqual({ is: 'forward' });
@@ -66,13 +66,13 @@ describe('a new workflow [OPS-16]', () => {
   test.each([
     [true, 5_000],
     [false, null],
-  ])('of a fleet keeps only an operator’s throttle (%s)', (isThrottledAlone, limit) => {
+  ])('a takeover keeps only a cluster’s own throttle (%s)', (isThrottledAlone, limit) => {
     const state = cluster({}, byFleet);
     resumed(state, kept({ bytesPerSecond: 5_000, isThrottledAlone }));
     expect(state.controls).toMatchObject({ bytesPerSecond: limit, isThrottledAlone });
   });
 
-  test.each([false, true])('takes its fleet’s pause from the store (lifted: %s)', (isLifted) => {
+  test.each([false, true])('a takeover honors a fleet’s stored pause (lifted: %s)', (isLifted) => {
     const state = cluster({}, byFleet);
     const pause = decisionBy('paused', fleetId);
     state.decisions = liftOf(fleetId, isLifted ? [pause.id] : [], asked);
@@ -96,14 +96,14 @@ describe('a new workflow [OPS-16]', () => {
       (state) => (edit(state.controls).amendment = input.members),
       3,
     ],
-  ])('of a resume %s', (_what, stored, more, count) => {
+  ])('a resumed rollout %s', (_what, stored, more, count) => {
     const state = cluster({}, byResume);
     more(state);
     resumed(state, kept({ input: stored }));
     expect([state.members.length, state.fleet.isAmended]).toEqual([count, false]);
   });
 
-  test('repeats the skips, except of a member that is in progress or was removed [ROLL-9]', () => {
+  test('a takeover repeats the stored skips, except for a member that is in progress or was removed [ROLL-9]', () => {
     const state = cluster({}, (one) => reports(one, 'n2'));
     const skips = ['n9', 'n1', 'n2'].map((member) => ({ member, givenUp: null }));
     resumed(state, kept({ skipped: [...skips, { member: 'n3', givenUp: asked }] }));
@@ -115,13 +115,13 @@ describe('a new workflow [OPS-16]', () => {
   test.each([
     ['r-s1', expect.objectContaining({ ...asked, next: 'out' })],
     ['r-s2', null],
-  ])('repeats a rollback of %s only for that migration', (migrationId, back) => {
+  ])('a stored rollback of %s applies only to that migration', (migrationId, back) => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     resumed(state, kept({ rollbacks: [{ ...asked, member: 'n2', migrationId, next: 'out' }] }));
     expect(memberOf(state, 'n2').back).toEqual(back);
   });
 
-  test('lifts a pause that has ended from its members, but retries no failure [ROLL-6]', () => {
+  test('a takeover tells members of a lifted pause, but retries no failed member [ROLL-6]', () => {
     const state = cluster({}, (one) => reports(one, 'n2', { waiting: waiting('failed') }));
     reports(state, 'n3', soaks);
     const pause = stand(state, 'paused');
@@ -131,12 +131,12 @@ describe('a new workflow [OPS-16]', () => {
     );
   });
 
-  test('stores nothing before it has read its configuration', () => {
+  test('a rollout stores nothing before it has read its configuration', () => {
     const state = new ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
     expect(storedCluster(state)).toBeUndefined();
   });
 
-  test('stores no rollback of a member that has no migration', () => {
+  test('a rollout stores no rollback for a member that has no migration', () => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     for (const name of ['n2', 'n3']) rollBack(state, name, asked);
     expect(storedCluster(state)?.run?.rollbacks).toEqual([

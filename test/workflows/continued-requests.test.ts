@@ -30,16 +30,16 @@ describe.for<[string, Earlier, (state: ReplicaState) => boolean]>([
     ({ soak }) => soak.startedMs === 5,
   ],
 ])('%s', ([, earlier, isKept]) => {
-  test('continues in the same soak, even after further leases and steps', () => {
+  test('a new workflow keeps the stored value in the same soak, even after more leases and steps', () => {
     expect(isKept(continued(earlier, view('soak')))).toBe(true);
     expect(isKept(continued(earlier, view('soak', { lease: 7, step: 9 })))).toBe(true);
   });
 
-  test('is dropped in the soak after another cutover', () => {
+  test('a new workflow drops the stored value if another cutover has happened since', () => {
     expect(isKept(continued(earlier, view('soak', { generation: 4 })))).toBe(false);
   });
 
-  test.for(['probe', 'rollback-stop'] as const)('is dropped in the phase %s', (phase) => {
+  test.for(['probe', 'rollback-stop'] as const)('a new workflow in %s drops the value', (phase) => {
     expect(isKept(continued(earlier, view(phase)))).toBe(false);
   });
 });
@@ -48,7 +48,7 @@ test.for<[Partial<BindingView>, boolean]>([
   [{}, true],
   [{ lease: 2 }, false],
   [{ step: 5 }, false],
-])('an accepted loss with the record changed by %j continues: %s', ([changed, isKept]) => {
+])('after the record change %j, an accepted loss is kept: %s', ([changed, isKept]) => {
   const acceptance = { ...ann, loss: 'target-lost' } as const;
   const { decided } = continued({ acceptance }, view('rollback-digest', changed));
   expect(decided.acceptance).toEqual(isKept ? acceptance : null);
@@ -58,7 +58,7 @@ test.for<[Partial<typeof proof>, boolean]>([
   [{}, true],
   [{ digest: 'another' }, false],
   [{ generation: 4 }, false],
-])('an approval with the proof changed by %j continues: %s', ([changed, isKept]) => {
+])('after the proof change %j, a stored approval is kept: %s', ([changed, isKept]) => {
   const approval = { by: 'ann', ...proof, untilMs: Infinity };
   const { decided } = continued({ approval }, view('swap', { proof: { ...proof, ...changed } }));
   expect(decided.approval).toEqual(isKept ? approval : null);

@@ -1,4 +1,4 @@
-/** Which steps an agent or a storage host gets that is older than the previous release [OPS-24]. */
+/** The steps that an agent or storage host older than the previous release may run [OPS-24]. */
 import { expect, test } from 'vitest';
 
 import { requireRelease } from '../../activities/steps/live/host-release.ts';
@@ -23,7 +23,7 @@ test.for([
   ['a new migration', null, { do: 'preflight' }],
   ['a finalize', view('soak'), { do: 'step', phase: 'finalize' }],
   ['a live cutover', view('swap', live), { do: 'step', phase: 'swap' }],
-] as const)('%s waits for the upgrade', ([, record, action]) => {
+] as const)('%s waits until an outdated agent is upgraded', ([, record, action]) => {
   for (const version of ['0.15.0', undefined])
     expect(given(version, record, action)).toMatchObject({ waiting: { kind: 'upgrade' } });
   expect(given(previousRelease, record, action)).toBe(action);
@@ -33,13 +33,13 @@ test.for([
   ['a stopped node’s cutover', view('swap'), { do: 'step', phase: 'swap' }],
   ['a stop that may have begun', view('stop'), { do: 'step', phase: 'stop' }],
   ['a rollback', view('soak'), { do: 'change-direction', to: 'rollback' }],
-  ['a live one', view('swap', { ...live, rollingBack: true }), { do: 'step', phase: 'swap' }],
+  ['a live rollback', view('swap', { ...live, rollingBack: true }), { do: 'step', phase: 'swap' }],
   ['a finalize that has begun', view('finalize'), { do: 'step', phase: 'finalize' }],
-] as const)('%s needs none', ([, record, action]) => {
+] as const)('%s runs even on an outdated agent', ([, record, action]) => {
   for (const version of ['0.1.0', undefined]) expect(given(version, record, action)).toBe(action);
 });
 
-test('a storage host that serves a replica without counting its pauses is too old', () => {
+test('a storage host that serves a replica but reports no pause counters must be upgraded', () => {
   const served = ReplicaStatus.decode(new Uint8Array());
   expect(() => requireRelease(served)).toThrow('must be upgraded');
   const pauses = { since: '', totals: [] };

@@ -20,7 +20,7 @@ import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { PollGate } from './poll-gate.ts';
 
-/** The test delivers each task by hand, which a busy machine drags past a client's usual limit. */
+/** The test delivers tasks by hand, which can exceed a client's usual timeout on a busy machine. */
 const withinMs = 60_000;
 
 const workflowTaskTimeout = '5s';
@@ -72,7 +72,7 @@ async function idleLock(bundle: { readonly code: string }) {
   await service.resetStickyTaskQueue({ namespace, execution: { workflowId } });
 
   const request = { requestId: '1', holder: `${workflowId}/holder`, replica, standalone: true };
-  /** The server chooses at random between a waiting query and a waiting task, so the test does. */
+  /** The server would pick the query or the task at random, so the test fixes the order. */
   const overtakeQuery = async (meanwhile: () => Promise<unknown> = async () => {}) => {
     const task = await poll();
     await handle.signal('acquireLease', request);
@@ -103,7 +103,7 @@ async function idleLock(bundle: { readonly code: string }) {
 }
 
 describe.skipIf(missing('temporal'))('a query that brings a signal before its task', () => {
-  test('is repeated, and the code sees the time that a replay sees', async () => {
+  test('a query that overtakes a signal’s task is retried, and the workflow sees the same time as a replay', async () => {
     const { overtakeQuery, status, grantedMs } = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([status(), overtakeQuery()]);
     expect(answer.unanswered).toBeNull();
@@ -113,14 +113,14 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
   test.each([
     ['has timed out', 'timeTaskOut'],
     ['is running, and times out later', 'loseTask'],
-  ] as const)('leaves no trace if an attempt of that task %s', async (_, fault) => {
+  ] as const)('a query ahead of a task that %s changes nothing', async (_, fault) => {
     const lock = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([lock.status(), lock.overtakeQuery(lock[fault])]);
     expect(answer.unanswered).toBeNull();
     expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([await lock.grantedMs()]);
   });
 
-  test('is answered if the run was terminated before that task', async () => {
+  test('a query that overtakes a signal’s task is answered even if the run is terminated meanwhile', async () => {
     const { handle, overtakeQuery, status } = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([status(), overtakeQuery(() => handle.terminate())]);
     expect(answer.unanswered).toBeNull();
@@ -128,7 +128,7 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
 });
 
 test.skipIf(missing('temporal')).for([1, 2])(
-  'a new worker answers for a run whose history ends with %i tasks without commands',
+  'a new worker answers a query for a run whose history ends with %i tasks without commands',
   async (tasks) => {
     installRuntime(quiet);
     const target = await sharedTemporal();
@@ -162,7 +162,7 @@ test.skipIf(missing('temporal')).for([1, 2])(
         });
       }
     });
-    // Without a second try, as Temporal's own tools ask.
+    // The query is sent only once, as Temporal's own tools send it.
     const status = await (
       await createWorker(options)
     ).runUntil(handle.query<LeaseStatus>('leaseStatus'));
@@ -170,7 +170,7 @@ test.skipIf(missing('temporal')).for([1, 2])(
   },
 );
 
-test('a run replays whose tasks have the same time, as after the clock was set back', async () => {
+test('a history whose timestamps go backwards, as after a clock reset, still replays', async () => {
   installRuntime(quiet);
   const history: { events: { eventTime: unknown }[] } = JSON.parse(
     gunzipSync(await readFile('test/histories/plan-replica.json.gz')).toString('utf8'),

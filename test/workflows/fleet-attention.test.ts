@@ -16,7 +16,7 @@ import { continuation, continuedFrom } from './fleet-states.ts';
 import { cluster, edit, report as memberReport } from './situations.ts';
 import { stand } from './standing.ts';
 
-test('a paused cluster is in the headline and in one notification, across runs [OPS-14]', () => {
+test('a paused cluster shows in its fleet’s headline and is notified once, even across continue-as-new [OPS-14]', () => {
   let state = fleet({}, (one) => begin(one, 'soaking'));
   receiveReport(state, report(0, { stage: 'soaking', paused: true }), nowMs);
   for (const [n, notices] of [0, 1, 1].entries()) {
@@ -40,7 +40,7 @@ test('a paused fleet notifies once for all its clusters [OPS-14]', () => {
 });
 
 test.each([{ deadlineSeconds: 9 }, { skipBlockedAfterSeconds: 9 }])(
-  'a cluster that another rollout keeps is skipped under %o [ROLL-7]',
+  'a cluster that another rollout occupies is skipped under the policy %o [ROLL-7]',
   (policy) => {
     const state = fleet(policy, (one) => {
       for (const member of begin(one, 'foreign')) member.reason = 'another rollout has it';
@@ -48,13 +48,13 @@ test.each([{ deadlineSeconds: 9 }, { skipBlockedAfterSeconds: 9 }])(
     noteStalls(state, nowMs);
     expect(nextAction(state, nowMs)).toEqual({ do: 'wait', untilMs: nowMs + 9_000 });
     expect(nextAction(state, nowMs + 9_000)).toEqual({ do: 'give-up', clusters: ['c0'] });
-    // Its lost workflow may have touched the cluster.
+    // The fleet's lost workflow may have touched the cluster.
     state.opening = { is: 'adopted', settledMs: 0, lostFrom: null };
     expect(nextAction(state, nowMs + 9_000).do).toBe('wait');
   },
 );
 
-test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]', () => {
+test('a fleet’s status shows a member’s alarm instead of saying that the sources are kept [DUAL-8]', () => {
   const latest = memberReport('n1', { seq: 2, phase: 'soak' });
   const waiting = { kind: 'finalize', reason: 'all are kept', remedy: '', sinceMs: nowMs } as const;
   const own = cluster({}, (one) => {
@@ -64,7 +64,7 @@ test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]',
   });
   receiveDetails(own, { ...latest, alarms: ['rollback target lost'] });
   receiveDetails(own, { ...latest, seq: 1 });
-  // The migration has notified.
+  // The migration has already sent the notification.
   expect(needBehindWait(own)).toBeNull();
   const state = fleet({}, (one) => begin(one, 'soaked'));
   receiveReport(state, report(0, { stage: 'soaking', waiting, ...attentionOf(own) }), nowMs);
@@ -78,9 +78,9 @@ test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]',
 });
 
 test.each([
-  ['goes on while more clusters will begin', null, false],
+  ['continues while more clusters will begin', null, false],
   ['ends once the deadline has passed', 1, true],
-])('at the limit of soaking clusters, a watch %s', (_, deadlineSeconds, isOver) => {
+])('at the soak limit, a watch of the fleet %s', (_, deadlineSeconds, isOver) => {
   const policy = { finalize: 'manual', concurrency: { soaking: 1 }, deadlineSeconds };
   const state = fleet(policy, (one) => begin(one, 'soaked'));
   edit(state.waves).approved = 9;
@@ -91,7 +91,7 @@ test.each([
   expect([seen.awaitsComplete, seen.hasReached('finalize')]).toEqual([isOver, isOver]);
 });
 
-test('a wait does not hide a failure in a cluster’s health [OPS-12]', () => {
+test('in a cluster’s health, a failure takes precedence over a wait [OPS-12]', () => {
   const failed = { reason: 'abandoned', command: 'quorumshift fleet status f' };
   const waits = { reason: 'soaked', command: 'quorumshift status kv/n1', isWaiting: true };
   expect([mostUrgent(waits, failed), mostUrgent(waits, null)]).toEqual([failed, waits]);
@@ -112,7 +112,7 @@ test('a failed cluster needs attention until it is retried [OPS-14]', () => {
 test.each([
   ['failed', 'failed to roll back: c0, c1'],
   ['under-way', undefined],
-] as const)('beside a failed rollback, a cluster that is %s gives the wait %j', (other, reason) => {
+] as const)('if one rollback failed and another is %s, the wait is %j', (other, reason) => {
   const state = fleet({}, (one) => {
     stand(one, 'rolled-back');
     for (const member of begin(one, 'failed', other)) member.rollingBack = true;

@@ -18,7 +18,7 @@ test.each<Begun>([
   { counts: true },
   { hasRefused: true },
   { accounts: [{ subject: 'replica/c0/n1', isDown: true }] },
-])('a soaking cluster keeps %j', (more) => {
+])('a soaking cluster keeps %j when its fleet continues as new', (more) => {
   const state = described({ clusters: [{ standing: 'soaking', hosts: [], ...more }] });
   expect(continuedFrom(continuation(state)).clusters).toEqual(state.clusters);
 });
@@ -29,12 +29,12 @@ test.each<[Described, string[]]>([
   [{ clusters: [{}], cursor: 0 }, ['a cluster that is followed counts as begun']],
   [{ announced: 4 }, ['a wave is announced only after its approval']],
   [{ announced: 4, opening: { is: 'adopting', from: 0 } }, []],
-])('%j breaks the invariants %j', (given, broken) => {
+])('the fleet state %j breaks the invariants %j', (given, broken) => {
   const state = described({ announced: 0, ...given });
   expect(brokenInvariants(fleetInvariants, state)).toEqual(broken);
 });
 
-test('a fleet of 8,000 clusters that all finalize continues with less than 1 MB [OPS-6]', () => {
+test('a fleet that is finalizing 8,000 clusters continues as new with less than 1 MB of state [OPS-6]', () => {
   const clusters = Array.from({ length: 8_000 }, (_, n): Begun => {
     return { cluster: `consul-eu-west-${n}`, standing: 'soaked', finalize: 'sent' };
   });

@@ -23,17 +23,17 @@ const nightly = { windows: [{ from: '02:00', to: '04:00' }] };
 
 type Row = readonly [string, object, (state: FleetState) => void, object, string | null];
 
-/** A situation, the policy, what is known; what comes next, and the kind of wait that is shown. */
+/** A title, the policy and a setup, then the next action and the kind of wait that is shown. */
 const rows: readonly Row[] = [
   [
-    'the store hears of it first',
+    'a new fleet rollout first registers itself in the control store',
     {},
     (one) => (one.opening = { is: 'unopened' }),
     { do: 'open' },
     null,
   ],
   [
-    'what an earlier run has begun is found first [OPS-6]',
+    'a restarted fleet first adopts the clusters that its earlier run began [OPS-6]',
     {},
     (one) => (one.opening = { is: 'adopting', from: 0 }),
     { do: 'adopt', from: 0 },
@@ -41,94 +41,94 @@ const rows: readonly Row[] = [
   ],
   ['the canary begins alone', {}, () => {}, chosen(0), null],
   [
-    'the next wave begins once it has soaked',
+    'the next wave begins once the canary has soaked',
     { waves: [{ clusters: 1 }, { clusters: '100%' }] },
     (one) => begin(one, 'soaked'),
     chosen(1, 2, 3),
     null,
   ],
   [
-    'its line in the audit log comes first [I18]',
+    'a wave is written to the audit log before its clusters begin [I18]',
     {},
     (one) => (edit(one.waves).announced = 0),
     { do: 'begin-wave', number: 0 },
     null,
   ],
   [
-    'no more begin than the policy allows',
+    'a fleet begins no more clusters than its concurrency limit allows',
     { waves: [{ clusters: '100%' }], concurrency: { clusters: 2 } },
     (one) => begin(one, 'under-way'),
     chosen(1),
     null,
   ],
   [
-    'a machine that is taken is passed over',
+    'a fleet passes over a cluster whose machine is busy with another cluster',
     { waves: [{ clusters: '100%' }] },
     (one) => begin(one, 'under-way'),
     chosen(1, 2),
     null,
   ],
   [
-    'a wave waits for approval [ROLL-6]',
+    'with approval "per-wave", the next wave waits for approval [ROLL-6]',
     { approval: 'per-wave' },
     (one) => begin(one, 'soaked'),
     waits,
     'wave-approval',
   ],
   [
-    'nobody begins outside of the windows',
+    'no cluster begins outside the maintenance windows',
     nightly,
     (one) => (one.window = closed),
     { ...waits, untilMs: nowMs + 9 },
     'window',
   ],
-  ['which are asked for', nightly, () => {}, { do: 'read-window' }, null],
-  ['nor in a pause [OPS-3]', {}, (one) => stand(one, 'paused'), waits, 'paused'],
-  ['nor after a stop [OPS-3]', {}, (one) => stand(one, 'stopped'), waits, 'stopped'],
+  ['a fleet first reads its windows', nightly, () => {}, { do: 'read-window' }, null],
+  ['a paused fleet waits [OPS-3]', {}, (one) => stand(one, 'paused'), waits, 'paused'],
+  ['a stopped fleet waits [OPS-3]', {}, (one) => stand(one, 'stopped'), waits, 'stopped'],
   [
-    'nor when the budget is spent [ROLL-6]',
+    'no cluster begins once the failure budget is spent [ROLL-6]',
     { waves: [{ clusters: '100%' }] },
     (one) => failCluster(one, begin(one, 'under-way')[0] ?? fail(), 'broken'),
     waits,
     'budget',
   ],
   [
-    'what failed is tried again when an operator resumes',
+    'a failed cluster is retried when an operator resumes the fleet',
     {},
     (one) => (failed(one).retry = true),
     { do: 'retry', clusters: named(0) },
     'budget',
   ],
   [
-    'a cluster whose workflow is gone is started again, once [OPS-6]',
+    'a cluster whose workflow is lost for the first time is started again [OPS-6]',
     {},
     (one) => loseCluster(one, begin(one, 'under-way')[0] ?? fail(), 'gone'),
     { do: 'restart', clusters: named(0) },
     'failed',
   ],
   [
-    'one that says nothing is asked about',
+    'a fleet queries a cluster that has been silent for ten minutes',
     {},
     (one) => ((begin(one, 'under-way')[0] ?? fail()).heardMs = nowMs - 600_000),
     { do: 'ask', clusters: named(0) },
     null,
   ],
   [
-    'what waits for its second step goes before what has not begun',
+    'a cluster that waits for its second step goes before clusters that have not begun',
     { waves: [{ clusters: '100%' }], concurrency: { clusters: 1 } },
     (one) => begin(one, 'between-steps', 'between-steps'),
     { do: 'begin-second-step', clusters: named(0) },
     null,
   ],
   [
-    'a wave is finalized once all of it has soaked',
+    'with finalize "per-wave", a wave is finalized once all its clusters have soaked',
     { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
     (one) => begin(one, 'soaked', 'soaked'),
     { do: 'finalize', wave: 'wave-1', clusters: named(0, 1) },
     null,
   ],
   [
-    'unless its failures have spent the budget [CUT-19]',
+    'a wave is not finalized if its failures have spent the budget [CUT-19]',
     { finalize: 'per-wave', waves: [{ clusters: 5 }, { clusters: '100%' }] },
     (one) => {
       const [, ...failed] = begin(one, 'soaked', 'failed', 'failed', 'failed', 'failed');
@@ -138,7 +138,7 @@ const rows: readonly Row[] = [
     'budget',
   ],
   [
-    'a cluster that has refused gets the order again after a while [CUT-19]',
+    'a cluster that has refused to finalize gets the order again after ten minutes [CUT-19]',
     { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
     (one) => {
       const waiting = {
@@ -156,14 +156,14 @@ const rows: readonly Row[] = [
     null,
   ],
   [
-    'but not before',
+    'a wave is not finalized while one of its clusters still soaks',
     { finalize: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] },
     (one) => begin(one, 'soaked', 'soaking'),
     waits,
     'soak',
   ],
   [
-    'a rollback takes the latest first, within the slots [CUT-5]',
+    'a fleet rolls back its latest clusters first, within its concurrency limit [CUT-5]',
     { concurrency: { clusters: 2 } },
     (one) => {
       begin(one, 'soaked', 'soaked', 'soaked');
@@ -173,7 +173,7 @@ const rows: readonly Row[] = [
     null,
   ],
   [
-    'it first reads the machines of a cluster that was handed over without them',
+    'a fleet reads a cluster’s machines before its rollback if it does not know them',
     {},
     (one) => {
       for (const member of begin(one, 'soaked', 'soaked')) member.hosts = [];
@@ -183,21 +183,21 @@ const rows: readonly Row[] = [
     null,
   ],
   [
-    'a cluster whose workflow is lost in its rollback keeps its slot, and is started again [OPS-6]',
+    'a cluster that loses its workflow in a rollback keeps its slot and is restarted [OPS-6]',
     { concurrency: { clusters: 1 } },
     (one) => loseInRollback(one, { lost: 0, beside: ['soaked'] }),
     { do: 'roll-back', clusters: named(0) },
     null,
   ],
   [
-    'a cluster whose workflow is lost in its rollback a second time waits for an operator',
+    'a cluster that loses its workflow twice in a rollback waits for an operator',
     {},
     (one) => loseInRollback(one, { lost: 1, beside: [] }),
     waits,
     'failed',
   ],
   [
-    'it says so if only clusters are left that failed to roll back',
+    'a fleet reports a failure if its only remaining clusters failed to roll back',
     {},
     (one) => {
       failed(one).rollingBack = true;
@@ -207,7 +207,7 @@ const rows: readonly Row[] = [
     'failed',
   ],
   [
-    'results are recorded before their clusters are forgotten [OPS-4]',
+    'a fleet records a cluster’s result before it forgets that cluster [OPS-4]',
     {},
     (one) => {
       begin(one, 'under-way');
@@ -217,7 +217,7 @@ const rows: readonly Row[] = [
     null,
   ],
   [
-    'an outcome that nobody requested is a failure',
+    'a cluster that rolls back without a request counts against the failure budget',
     {},
     (one) => {
       begin(one, 'under-way');
@@ -227,14 +227,14 @@ const rows: readonly Row[] = [
     'budget',
   ],
   [
-    'at the deadline what has not begun is left',
+    'at its deadline, a fleet ends as partly migrated and begins no more clusters',
     { deadlineSeconds: 1 },
     (one) => (one.startedMs = nowMs - 2000),
     { do: 'end', outcome: 'partly' },
     'soak',
   ],
   [
-    'all are final',
+    'a fleet ends as finalized once all its clusters are finalized',
     {},
     (one) => {
       for (let position = 0; position < total; position += 1) passPosition(one, position);
@@ -272,7 +272,7 @@ describe('a rollout of a fleet', () => {
     if (action.do === 'wait') expect(waitingOf(state, nowMs)?.kind ?? null).toBe(kind);
   });
 
-  test('a wave that is about to begin asks for no finalize because a later cluster was skipped', () => {
+  test('a fleet begins its next wave, and does not wait for a finalize, after a later cluster was skipped', () => {
     const waves = [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }];
     const state = fleet({ waves, finalize: 'manual' }, (one) => begin(one, 'soaked'));
     passPosition(state, 9);
@@ -282,12 +282,12 @@ describe('a rollout of a fleet', () => {
 
   const forSlot = { kind: 'slot', reason: '', remedy: '', sinceMs: 0 } as const;
   test.each([
-    ['failed before it heard of its slot', { stage: 'failed', slotMs: 0 }, 1, 'under-way'],
-    ['waited before it did', { waiting: forSlot, slotMs: 0 }, 60_000, 'under-way'],
-    ['failed since', { stage: 'failed', slotMs: nowMs }, 1, 'failed'],
+    ['failed before it knew its slot', { stage: 'failed', slotMs: 0 }, 1, 'under-way'],
+    ['waited before it knew its slot', { waiting: forSlot, slotMs: 0 }, 60_000, 'under-way'],
+    ['failed after it knew its slot', { stage: 'failed', slotMs: nowMs }, 1, 'failed'],
     ['failed, and will never hear of it', { stage: 'failed', slotMs: 0 }, 600_000, 'failed'],
   ] as const)(
-    'derives the state of a cluster that %s from its report and its slot',
+    'a fleet derives the state of a cluster that %s from its report',
     (_, said, afterMs, standing) => {
       const state = fleet({}, () => {});
       const [member = fail()] = begin(state, 'under-way');
@@ -298,7 +298,7 @@ describe('a rollout of a fleet', () => {
     },
   );
 
-  test('passes its whole state to the next run, with soaking clusters in a short form', () => {
+  test('a fleet keeps its state through continue-as-new, with soaking clusters in a short form', () => {
     const state = fleet({}, (one) => begin(one, 'soaking', 'under-way', 'failed'));
     const packed = continuation(state);
     const next = continuedFrom(packed);
@@ -313,7 +313,7 @@ describe('a rollout of a fleet', () => {
     expect(packed).toContain('[0,"c0",1,"soaking"]');
   });
 
-  test('with a thousand long failures still fits a message, and keeps the full text of a few', () => {
+  test('a fleet’s state stays under 1 MB with 1,000 long failures, and keeps the full text of 20', () => {
     const reason = 'x'.repeat(4000);
     const waiting = { kind: 'stopped', reason, remedy: 'resume', sinceMs: nowMs } as const;
     const handedOver = (count: number) => {
@@ -325,11 +325,11 @@ describe('a rollout of a fleet', () => {
     };
     expect(handedOver(1000).length).toBeLessThan(1_000_000);
     const [first] = continuedFrom(handedOver(20), nowMs + 1).clusters;
-    // Or a cluster that is gone would never be silent for long enough to be asked.
+    // A reset of heardMs would keep a lost cluster from ever being queried.
     expect(first).toMatchObject({ report: { waiting, reason }, heardMs: nowMs });
   });
 
-  test('knows which clusters have begun, in whatever order', () => {
+  test('a fleet knows which clusters have begun, in whatever order they began', () => {
     const order = fc.shuffledSubarray(Array.from({ length: 40 }, (_, n) => n));
     fc.assert(
       fc.property(order, (begun) => {
@@ -348,13 +348,13 @@ describe.each(['soaking', 'between-steps', 'under-way'] as const)(
     const { check, apply } = fleetRequests.approve;
     const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], approval: 'per-wave' };
 
-    test('is refused before the fleet has asked for it', () => {
+    test('a wave’s approval is refused before the fleet has asked for it', () => {
       const state = fleet(policy, (one) => begin(one, standing));
       expect(fleetStatus(state, nowMs).actions).not.toContain('approve');
       expect(() => check?.(state, {})).toThrow('a wave must be waiting');
     });
 
-    test('counts once after that, and the wave still waits for the canary', () => {
+    test('a wave’s approval is accepted only once, and the wave still waits for the canary', () => {
       const state = fleet(policy, (one) => (edit(one.waves).asked = 1));
       const [canary = fail()] = begin(state, standing);
       expect(fleetStatus(state, nowMs).actions).toContain('approve');

@@ -19,17 +19,17 @@ test.each<[string, Described, object]>([
   ['a fleet without clusters ends', { total: 0 }, { do: 'end', outcome: 'finalized' }],
   ['lost clusters are found before any begins [OPS-16]', adopted, adoptLost],
   [
-    'a cluster that has ended is not asked',
+    'a fleet does not query a silent cluster that has already ended',
     { clusters: [{ standing: 'ended', heardMs: -1e9 }], stands: ['paused'] },
     wait,
   ],
   [
-    'a cluster that was found two waves ahead waits, although its wave is approved',
+    'a cluster adopted from a later wave waits for its turn, although its wave is approved',
     { clusters: [{}, { standing: 'between-steps', isUnapproved: true }] },
     wait,
   ],
   [
-    'a hundred candidates are enough to choose from',
+    'a fleet that has 100 candidates begins without reading the next page',
     { total: 200, nextPage: 100, candidates: Array.from({ length: 100 }, (_, n) => candidate(n)) },
     canary,
   ],
@@ -38,14 +38,18 @@ test.each<[string, Described, object]>([
 });
 
 test.each<[string, Described, object]>([
-  ['a lost cluster is found for a rollback', { ...adopted, stands: ['rolled-back'] }, adoptLost],
   [
-    'a failed cluster is retried after the deadline',
+    'a fleet that rolls back first adopts its lost clusters',
+    { ...adopted, stands: ['rolled-back'] },
+    adoptLost,
+  ],
+  [
+    'a failed cluster can be retried even after the fleet’s deadline',
     { ...late, clusters: [retried] },
     to('retry', 'c0'),
   ],
   [
-    'a cluster with a node down needs no slot [AVAIL-5]',
+    'a failed cluster with a node down is restarted without a free slot [AVAIL-5]',
     {
       policy: alone,
       clusters: [{}, { ...retried, accounts: [{ subject: 'replica/c1/n1', isDown: true }] }],
@@ -53,7 +57,7 @@ test.each<[string, Described, object]>([
     to('restart', 'c1'),
   ],
   [
-    'a lost cluster gets the only slot',
+    'a cluster that lost its workflow gets the only slot before another retry',
     { policy: alone, clusters: [retried, { ...retried, lost: 1 }] },
     to('retry', 'c1'),
   ],
@@ -84,7 +88,7 @@ test.each([
   },
 );
 
-test('a recovered cluster between its steps does not spend the budget', () => {
+test('a cluster that has recovered and awaits its second step does not count against the failure budget', () => {
   const clusters: Begun[] = [{ standing: 'between-steps', counts: true }];
   expect(againstBudget(described({ clusters }))).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** What a fleet makes of its clusters' reports. */
+/** How a fleet handles its clusters' reports. */
 import { expect, test } from 'vitest';
 
 import { isUnfollowed, loseCluster, receiveReport } from '../../workflows/fleet/results.ts';
@@ -30,9 +30,9 @@ const back: Described = { stands: ['rolled-back'], clusters: [{ rollingBack: tru
 
 test.each<[string, Described, Said, object]>([
   ['of another rollout is ignored', {}, { rolloutId: 'other', outcome: 'finalized' }, moving],
-  ['that was overtaken is ignored', { clusters: [{ said: {} }] }, { stage: 'failed' }, moving],
+  ['that is out of date is ignored', { clusters: [{ said: {} }] }, { stage: 'failed' }, moving],
   [
-    'that is the first of a new run counts',
+    'that is the first of a new workflow run is accepted',
     { clusters: [{ said: {} }] },
     { seq: 1, stage: 'soaking' },
     { ...moving, standing: 'soaking' },
@@ -61,7 +61,7 @@ test.each<[string, Described, Said, object]>([
     { outcome: 'abandoned' },
     failed('it ended abandoned: by an operator'),
   ],
-])('a report %s', (_name, given, said, fate) => {
+])('a cluster’s report to its fleet %s', (_name, given, said, fate) => {
   const state = described({ clusters: [{}], ...given });
   receiveReport(state, report(0, said), nowMs);
   expect(fateOf(state)).toEqual(fate);
@@ -82,7 +82,7 @@ test.each<[FleetState['opening'], Begun[], boolean]>([
   [{ is: 'fresh' }, [], true],
   [{ is: 'adopting', from: 0 }, [], false],
   [{ is: 'adopted', settledMs: 0, lostFrom: 0 }, [], true],
-])('a fleet that is %j with %j leaves c0 to notify itself: %s', (opening, clusters, isLeft) => {
+])('a fleet (%j, clusters %j) lets c0 send notifications: %s', (opening, clusters, isLeft) => {
   expect(isUnfollowed(described({ opening, clusters }), report(0, {}))).toBe(isLeft);
 });
 

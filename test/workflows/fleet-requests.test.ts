@@ -46,7 +46,7 @@ test.each<[keyof FleetRequests, object, Described, string | null]>([
     { outcome: 'finalized' },
     'Cannot abandon fleet f: it must not have ended, but it is ended',
   ],
-])('%s with %j, in row %#', (name, given, state, refusal) => {
+])('a fleet accepts or refuses "%s" with %j by its state (%#)', (name, given, state, refusal) => {
   let message: string | null = null;
   try {
     fleetRequests[name].check?.(described(state), given as never);
@@ -56,7 +56,7 @@ test.each<[keyof FleetRequests, object, Described, string | null]>([
   expect(message).toBe(refusal);
 });
 
-test('a resume that a later pause has overtaken retries nothing [OPS-3]', () => {
+test('a fleet’s resume retries nothing while a later pause is still in force [OPS-3]', () => {
   const state = described({ clusters: [{}, { standing: 'failed' }] });
   const [first, later] = [stand(state, 'paused', decision), stand(state, 'paused')];
   fleetRequests.resume.apply(state, { ...operation, ends: [first.id] });
@@ -70,7 +70,7 @@ test('a resume that a later pause has overtaken retries nothing [OPS-3]', () => 
   expect(ordersOf(state)).toEqual(['c0 resume', 'c1 decide']);
 });
 
-test('a resume does not reach the clusters that are paused by themselves or by a member', () => {
+test('a fleet’s resume does not reach clusters that have their own pause or a paused member', () => {
   const clusters = [{ said: { waiting: waiting('paused') } }, { said: { paused: true } }, {}];
   const state = described({ clusters });
   fleetRequests.resume.apply(state, operation);
@@ -78,7 +78,7 @@ test('a resume does not reach the clusters that are paused by themselves or by a
 });
 
 test.each([true, false])(
-  'a failed cluster is continued only if it has no workflow (absent: %s)',
+  'a fleet restarts a failed cluster on request only if its workflow is absent (%s)',
   (absent) => {
     const state = described({ clusters: [{ standing: 'failed', absent }] });
     fleetRequests.continuePart.apply(state, { ...operation, part: 'c0' });
@@ -106,7 +106,7 @@ test('a repeated signed rollback does not pause the cluster that is rolling back
   expect(state).toEqual(described(given));
 });
 
-test('an abandon reaches only the clusters that may not have read their configuration', () => {
+test('a fleet’s abandon reaches only the clusters that may not have read their configuration', () => {
   const state = described({ clusters: [{}, unread, { said: {} }, { standing: 'soaking' }] });
   fleetRequests.abandon.apply(state, operation);
   const order = { order: 'abandon', reason: 'a test', ifUnread: true };

@@ -7,14 +7,14 @@ import type { RolloutWaiting, SentClusterReport } from '../../workflows/messages
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
 import { withFields, type Fields } from './situations.ts';
 
-/** A cluster that is in progress, unless it says otherwise. `said` is its last report. */
+/** A cluster that is in progress by default. `said` is its last report. */
 export interface Begun extends Partial<FleetCluster> {
   readonly said?: Partial<SentClusterReport>;
 }
 
 export interface Described extends Omit<Fields<FleetState>, 'clusters'> {
   readonly policy?: object;
-  /** From `c0` on. */
+  /** The clusters that have begun, named `c0`, `c1` and so on. */
   readonly clusters?: readonly Begun[];
 }
 
@@ -41,7 +41,7 @@ export const unread: Begun = {
   said: { stage: 'preflight', total: 0, waiting: waiting('failed', 'it is not pinned') },
 };
 
-/** As `c0 pause`. */
+/** Returns each order as a text such as `c0 pause`. */
 export function ordersOf({ orders }: FleetState): string[] {
   return orders.map(({ to, order }) => `${to} ${order.order}`);
 }

@@ -22,24 +22,28 @@ test.each<[string, Described, [string, string, string] | null]>([
     { log: { lines: [], problem: null, missing } },
     ['failed', 'it is not pinned', 'a remedy'],
   ],
-  ['a cluster lacks it', { clusters: [unread] }, ['failed', 'it is not pinned', 'a remedy']],
   [
-    'the soak is full, and a cluster moves',
+    'a cluster lacks its configuration',
+    { clusters: [unread] },
+    ['failed', 'it is not pinned', 'a remedy'],
+  ],
+  [
+    'the soak limit is reached, and a cluster migrates',
     { policy: { ...oneWave, ...ofOne }, clusters: [soaking, {}] },
     null,
   ],
   [
-    'the soak is full before its wave is complete',
+    'the soak limit is reached before the wave is complete',
     { policy: { ...oneWave, ...ofOne, finalize: 'per-wave' }, clusters: [soaked] },
     ['finalize', atLimit, 'finalize, or roll back'],
   ],
   [
-    'the soak is full of an earlier wave',
+    'an earlier wave fills the soak limit',
     { policy: { ...ofOne, finalize: 'per-wave' }, clusters: [soaked] },
     ['soak', atLimit, 'wait, or finalize'],
   ],
   [
-    'the soak is full, and its clusters finalize by themselves',
+    'the soak limit is reached, and clusters finalize by themselves',
     { policy: { ...oneWave, ...ofOne, finalize: 'per-cluster' }, clusters: [soaked] },
     ['soak', atLimit, 'wait, or finalize'],
   ],
@@ -68,12 +72,12 @@ test.each<[string, Described, [string, string, string] | null]>([
     ['finalize', 'c0, c1 were deleted', skip],
   ],
   [
-    'one was deleted, and another soaks [ROLL-9]',
+    'one cluster was deleted, and another soaks [ROLL-9]',
     { policy: { finalize: 'manual' }, total: 2, clusters: [deleted, soaking] },
     ['soak', 'c0 was deleted', skip],
   ],
   [
-    'many have failed',
+    'many clusters have failed',
     { clusters: Array.from({ length: 7 }, () => ({ standing: 'failed', counts: true })) },
     [
       'budget',
@@ -81,13 +85,13 @@ test.each<[string, Described, [string, string, string] | null]>([
       'fix the cause and resume, skip the cluster, or roll back',
     ],
   ],
-])('the wait of a fleet when %s', (_name, given, expected) => {
+])('a fleet’s status gives the expected reason to wait when %s', (_name, given, expected) => {
   const [kind, reason, remedy] = expected ?? [];
   const wait = expected && { kind, reason, remedy, sinceMs: nowMs };
   expect(waitingOf(described(given), nowMs)).toEqual(wait);
 });
 
-test('a wait keeps its start only while its kind stays the same', () => {
+test('a fleet’s wait keeps its start time only while its kind stays the same', () => {
   const shown = (kind: 'paused' | 'soak'): number | undefined =>
     waitingOf(described({ stands: ['paused'], waiting: waiting(kind) }), nowMs + 1)?.sinceMs;
   expect([shown('paused'), shown('soak')]).toEqual([nowMs, nowMs + 1]);
@@ -98,7 +102,7 @@ test('a status offers to skip a cluster that lacks its configuration', () => {
   expect(clusters.map(({ isBlocked }) => isBlocked)).toEqual([true, undefined]);
 });
 
-test('a wave has no counts if an earlier release has ended its cluster', () => {
+test('a wave shows no counts if its cluster ended under an earlier release', () => {
   const { waves } = fleetStatus(described({ cursor: 1 }), nowMs);
   expect(waves[0]).toEqual({ name: 'wave-1', upTo: 1, state: 'done' });
   expect(waves[1]).toMatchObject({ counts: { pending: 1 } });
@@ -115,17 +119,21 @@ const attention = { ...waiting('health'), next: 'quorumshift cluster status c0' 
 
 test.each<[string, Begun, object | undefined]>([
   [
-    'a deleted cluster can be skipped [ROLL-9]',
+    'a deleted cluster that needs attention gets the advice to skip it [ROLL-9]',
     { ...deleted, said: { attention } },
     { ...attention, remedy: `${skip}, or a remedy` },
   ],
-  ['a deleted cluster that reports no need has none', { ...deleted, said: {} }, undefined],
   [
-    'a cluster whose other rollout is not known yet has none',
+    'a deleted cluster that reports no problem needs no attention',
+    { ...deleted, said: {} },
+    undefined,
+  ],
+  [
+    'a cluster blocked by a rollout that is not known yet needs no attention',
     { standing: 'foreign', stall: { sinceMs: 0, isNotified: true } },
     undefined,
   ],
-])('attention: %s [OPS-14]', (_name, member, expected) => {
+])('in a fleet’s status, %s [OPS-14]', (_name, member, expected) => {
   const state = described({ clusters: [member] });
   expect(state.clusters.map((one) => attentionOf(state, one))).toEqual([expected]);
 });
@@ -135,7 +143,7 @@ test.each<[string, Described, boolean]>([
   ['the store', { log: { lines: [], problem: { reason: 'it is down', sinceMs: 0 } } }, true],
   ['a missing configuration', { log: { lines: [], problem: null, missing } }, true],
   ['a cluster’s missing configuration', { clusters: [unread] }, true],
-])('a failure that follows from %s is notified once [OPS-18]', (_name, given, isSent) => {
+])('a fleet notifies of a wait for %s at most once [OPS-18]', (_name, given, isSent) => {
   const state = described(given);
   notifyOfWait(state, waiting('failed'));
   const text =
@@ -145,7 +153,7 @@ test.each<[string, Described, boolean]>([
 
 const blocked: Begun = { standing: 'foreign', reason: 'it is taken', stall: { sinceMs: 0 } };
 
-test('a pause restarts the time after which a cluster of another rollout is skipped [ROLL-7]', () => {
+test('a pause resets the timer for skipping a cluster that another rollout occupies [ROLL-7]', () => {
   const state = described({ policy: replacesCanary, clusters: [blocked], stands: ['paused'] });
   noteStalls(state, nowMs);
   expect(state.clusters[0]?.stall).toBeUndefined();
@@ -155,7 +163,7 @@ test.each<[Begun, number]>([
   [blocked, 0],
   [{ ...blocked, said: {} }, 1],
 ])(
-  'a blocked cluster is notified only if it is not skipped, in row %# [ROLL-7]',
+  'a fleet notifies of a blocked cluster only if it will not skip that cluster (%#) [ROLL-7]',
   (member, count) => {
     const state = described({ policy: replacesCanary, clusters: [member] });
     noteStalls(state, nowMs);

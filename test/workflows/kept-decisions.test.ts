@@ -1,4 +1,4 @@
-/** Decisions of operators hold, and quorum is kept, where several things come together. */
+/** Operators' decisions hold, and quorum is kept, when several events coincide. */
 import { describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
@@ -58,14 +58,14 @@ describe('a replica', () => {
     return state;
   }
 
-  test('that is cancelled before its cutover rolls back, also where a step has failed', () => {
+  test('a migration that is cancelled before its cutover rolls back, even after a failed step', () => {
     const state = owned('copy');
     edit(state.trouble).problem = { kind: 'failed', reason: 'the disk is full', remedy: '' };
     cancelReplica(state);
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'change-direction', to: 'rollback' });
   });
 
-  test('whose rollout is gone is not stopped because an operator ended a pause', () => {
+  test('resuming a member whose rollout is gone does not stop its node without approval', () => {
     const state = owned('stop');
     Object.assign(state.rollout, { coordinator: 'cluster/kv', isMember: true, isGone: true });
     stand(state, 'paused');
@@ -77,7 +77,7 @@ describe('a replica', () => {
     });
   });
 
-  test('is finalized at the end of its soak, though a probe takes as long as its interval', () => {
+  test('a migration finalizes after its soak even if each probe takes as long as the probe interval', () => {
     const state = owned('soak', { soakSeconds: 60, probeEverySeconds: 5, finalize: 'auto' });
     // The last probe began 5 s ago, and has just answered that all is well.
     Object.assign(state.soak, { startedMs: nowMs - 3_600_000, probedMs: nowMs - 5_000 });
@@ -85,14 +85,14 @@ describe('a replica', () => {
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'step', phase: 'finalize' });
   });
 
-  test('that is paused has its machine queried only if no fence keeps the node down', () => {
+  test('the status of a paused migration queries its machine only if the node may be down without a fence', () => {
     const asks = (phase: Phase): unknown =>
       replicaAccount(withFields(owned(phase), { stands: ['paused'] })).ask;
     expect([asks('copy'), asks('start'), asks('soak')]).toEqual([undefined, 'm1', undefined]);
   });
 
   test.each([[[]], [[{ kind: 'paused', by: 'cluster/kv', reason: '' }]]] as const)(
-    'takes over the pause on its machine, with the authors %j',
+    'a new workflow takes over the pause that its machine has stored, with the holds %j',
     (holds) => {
       const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
       const control = { paused: true, bytesPerSecond: null, holds };
@@ -101,7 +101,7 @@ describe('a replica', () => {
     },
   );
 
-  test('that has ended reports its outcome, even if an abandon was requested meanwhile', () => {
+  test('a migration that has ended reports its outcome, even if an abandon arrived meanwhile', () => {
     const state = owned('ended');
     edit(state.decided).abandon = stand(state, 'abandoned');
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'end', outcome: 'finalized' });
@@ -116,10 +116,10 @@ describe('a cluster', () => {
     receiveReport(state, report(name, more), nowMs);
   }
 
-  test('rolls back though another migration has a member that it was about to begin', () => {
+  test('a cluster’s rollback skips a member that another migration has taken, and continues', () => {
     const state = cluster({}, (beforeCheck) => {
       begun(beforeCheck, 'n3', { phase: 'soak' });
-      // n2 was asked for, and turned out to be moved by an operator's own migration.
+      // The rollout was about to begin n2, but an operator's own migration had moved it.
       begun(beforeCheck, 'n2', { migrationId: 'by-hand', phase: 'soak' });
     });
     rollBack(state, null, asked);
@@ -127,7 +127,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'roll-back', member: 'n3' });
   });
 
-  test('ends as rolled back, even if an operator had to resume one member’s rollback', () => {
+  test('a cluster ends as rolled back even if an operator had to resume one member’s rollback', () => {
     const state = cluster();
     begun(state, 'n2', { phase: 'soak' });
     begun(state, 'n3', { phase: 'soak' });
@@ -145,7 +145,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'end', outcome: 'rolled-back' });
   });
 
-  test('does not start again what an operator abandoned just as it was asked for a report', () => {
+  test('a rollout does not restart a migration that was abandoned just as it was asked to report', () => {
     const state = cluster();
     begun(state, 'n2', {});
     const member = memberNamed(state, 'n2');
@@ -154,7 +154,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'handle-failure', member: 'n2' });
   });
 
-  test('finds a second attempt that waits for its lock, while the record names the first', () => {
+  test('a new rollout workflow finds a member’s second attempt, although the record names the first', () => {
     const state = cluster();
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
@@ -163,20 +163,20 @@ describe('a cluster', () => {
     Object.assign(member, { migrationId: 'r-s1', stage: 'moving', contact });
     receiveReport(state, report('n2', { migrationId: 'r-s2', phase: null }), nowMs);
     expect(member).toMatchObject({ migrationId: 'r-s2', attempt: 2 });
-    // It is asked to report to this rollout from now on; then nothing else is waited for.
+    // The rollout attaches to the second attempt, and then has nothing else to wait for.
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'attach', member: 'n2' });
     edit(member.contact).sinceMs = nowMs;
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'go-on' });
   });
 
-  test('waits for the end of a member whose record says that it was rolled back, and retries it', () => {
+  test('a new rollout workflow waits for a rolled-back member to report its end, and then retries it', () => {
     const state = cluster();
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
     if (member === undefined) throw new Error('n2');
     const contact = { state: 'started', sinceMs: nowMs, tries: 0, awaitsOutcome: true } as const;
     Object.assign(member, { migrationId: 'r-s1', stage: 'moving', contact });
-    // On a busy machine it reports that it runs before it has read its record.
+    // On a busy machine, the migration reports before it has read its record.
     receiveReport(state, report('n2', { migrationId: 'r-s1', phase: null }), nowMs);
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'wait', waiting: { kind: 'member' } });
     const end = { migrationId: 'r-s1', seq: 2, phase: null, outcome: 'rolled-back' } as const;
@@ -186,7 +186,7 @@ describe('a cluster', () => {
     expect(member).toMatchObject({ stage: 'pending', attempt: 2, migrationId: null });
   });
 
-  test('rolls back the one member that was named, also while the others are being found', () => {
+  test('a rollback of one member affects only that member, even while the rollout still looks for the others', () => {
     const state = cluster();
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     for (const name of names) begun(state, name, { phase: 'soak' });
@@ -213,7 +213,7 @@ describe('a fleet', () => {
     return withFields(state, { ...opened, candidates });
   }
 
-  test('omits a cluster that an operator skips after the order has been read', () => {
+  test('a fleet omits a cluster that an operator skips after the list of clusters was read', () => {
     const state = fleet();
     applyRequest(state, fleetRequests, {
       name: 'skip',
@@ -225,7 +225,7 @@ describe('a fleet', () => {
   });
 });
 
-test('a fleet that is resumed ends no pause of a rollout that is not its own', () => {
+test('a fleet’s resume sends nothing to a cluster that another rollout occupies', () => {
   const policy = rolloutPolicySchema.parse({ target: 'rocksdb:///{member}' });
   const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: by };
   const state = new FleetState(request, nowMs);

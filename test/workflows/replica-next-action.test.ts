@@ -21,7 +21,7 @@ function state({ policy = {}, coordinator, more }: Given): ReplicaState {
   const input = migration({ probeEverySeconds: null, ...policy });
   const request = { input, inputDigest: '', ...(coordinator !== undefined && { coordinator }) };
   const begun = new ReplicaState(request, startMs);
-  // stop-rules.test.ts has the nodes that can be asked.
+  // stop-rules.test.ts covers the nodes that have an adapter.
   edit(begun).node = {
     hasAdapter: false,
     verdict: { refusals: [], isAbsent: false, warning: null, atMs: startMs },
@@ -38,7 +38,7 @@ const lock: GroupLock = {
   reason: null,
 };
 
-/** Before the replica is taken: its record as read, and what the preflight found. */
+/** Sets up a migration that has read the record, but does not own the replica yet. */
 function found(record: BindingView | null, more: (state: ReplicaState) => void = () => {}) {
   return (one: ReplicaState) => {
     one.machine.ownership = { is: 'read', isContested: false, found: record };
@@ -46,7 +46,7 @@ function found(record: BindingView | null, more: (state: ReplicaState) => void =
   };
 }
 
-/** Taken, and changed by somebody else since: the record as it is now. */
+/** Sets up a migration whose record somebody else has changed since it took the replica. */
 function contested(record: BindingView) {
   return found(record, (one) => {
     one.machine.ownership = { is: 'read', isContested: true, found: record };
@@ -54,7 +54,7 @@ function contested(record: BindingView) {
   });
 }
 
-/** Taken, at this phase, with its lock. */
+/** Sets up a migration that owns the replica in this phase, and holds its lock. */
 function owned(phase: Phase, more: (state: ReplicaState) => void = () => {}) {
   return (one: ReplicaState) => {
     one.machine.ownership = { is: 'owned' };
@@ -78,7 +78,7 @@ const checked = (one: ReplicaState) => {
   edit(one).locks = { groups: ['kv'], held: [lock], stale: [], requests: 1 };
 };
 
-/** A situation, what is known in it, and what comes next; `waits` is the kind of its wait. */
+/** A title, the state, and the expected next action. */
 type Row = readonly [string, Given, object];
 
 const waits = (kind: string, more: object = {}) => ({
@@ -88,25 +88,25 @@ const waits = (kind: string, more: object = {}) => ({
 });
 
 const taking: readonly Row[] = [
-  ['nothing is known: the record is read', {}, { do: 'read-record' }],
+  ['a new migration first reads the binding record', {}, { do: 'read-record' }],
   [
-    'an agent that is away is waited for in its queue',
+    'a migration waits for an agent that is down',
     { more: (one) => (one.machine.away = { what: 'agent', retryAtMs: null }) },
     { do: 'wait-for-agent', waiting: expect.objectContaining({ kind: 'host-unreachable' }) },
   ],
   [
-    'a storage host that is away is tried again later',
+    'a migration retries later if the storage host is down',
     { more: (one) => (one.machine.away = { what: 'storage host', retryAtMs: startMs + 5 }) },
     waits('host-unreachable', { untilMs: startMs + 5 }),
   ],
-  ['a replica that nobody owns is checked first', { more: found(null) }, { do: 'preflight' }],
+  ['a new migration runs the preflight', { more: found(null) }, { do: 'preflight' }],
   [
-    'checked, its process’s groups are asked for',
+    'after the preflight, a migration looks up the Raft groups of its process',
     { more: found(null, (one) => (one.machine.isChecked = true)) },
     { do: 'find-groups' },
   ],
   [
-    'a group that is not locked yet is asked for its lock',
+    'a migration requests the lock of each group that it has not locked yet',
     {
       more: found(null, (one) => {
         checked(one);
@@ -116,7 +116,7 @@ const taking: readonly Row[] = [
     { do: 'request-lock', group: 'aa' },
   ],
   [
-    'a lock that another voter holds is waited for, by name',
+    'a migration waits for a lock that another voter holds',
     {
       more: found(null, (one) => {
         checked(one);
@@ -125,14 +125,14 @@ const taking: readonly Row[] = [
     },
     waits('lease', { untilMs: startMs + 15 * 60_000 }),
   ],
-  ['with its locks it is taken', { more: found(null, checked) }, { do: 'own' }],
+  ['a migration with its locks takes the replica', { more: found(null, checked) }, { do: 'own' }],
   [
-    'a member of a rollout asks before it is stopped',
+    'a rollout’s member waits for permission before its node is stopped',
     { coordinator: rollout, more: found(null, checked) },
     waits('approval'),
   ],
   [
-    'a live one stays up, and asks nobody',
+    'a rollout’s live member takes its replica without waiting for permission',
     {
       coordinator: rollout,
       more: found(null, (one) => {
@@ -143,7 +143,7 @@ const taking: readonly Row[] = [
     { do: 'own' },
   ],
   [
-    'one whose rollout has released it does not begin',
+    'a member ends as abandoned if its rollout releases it before it has begun',
     {
       coordinator: rollout,
       more: found(null, (one) => {
@@ -154,33 +154,33 @@ const taking: readonly Row[] = [
     { do: 'end', outcome: 'abandoned', reason: expect.stringContaining('rollout was abandoned') },
   ],
   [
-    'what is rolled back before it has begun has nothing to undo',
+    'a migration that is rolled back before it has begun ends at once',
     { more: found(null, (one) => (edit(one.decided).rollback = asked)) },
     { do: 'end', outcome: 'rolled-back' },
   ],
   [
-    'its own record, in transition, needs the lock again',
+    'a migration that finds its own record in transition takes the lock again',
     { more: found(view('copy')) },
     { do: 'find-groups' },
   ],
-  ['its own record, soaking, needs none', { more: found(view('soak')) }, { do: 'own' }],
+  ['a migration resumed in its soak needs no lock', { more: found(view('soak')) }, { do: 'own' }],
   [
-    'a migration that has ended is asked what it came to',
+    'a migration whose record has ended takes the replica to learn the outcome',
     { more: found(view('ended', { migrationId: null, lastEnded: 'm1' })) },
     { do: 'own' },
   ],
   [
-    'a larger fencing token is another owner’s',
+    'a migration ends as superseded if the record has a higher fencing token',
     { more: contested(view('copy', { lease: 2 })) },
     { do: 'end', outcome: 'superseded' },
   ],
   [
-    'but one of an operator’s recovery is not: the replica is taken again',
+    'a migration takes the replica again after an operator’s recovery has ended',
     { more: contested(view('soak', { lease: 2, recovery })) },
     { do: 'own' },
   ],
   [
-    'once that has ended: until then it is waited for, by name',
+    'a migration waits for a running recovery, and names its operator',
     { more: contested(view('copy', { lease: 2, recovery: { ...recovery, isRunning: true } })) },
     {
       do: 'wait-for-recovery',
@@ -189,26 +189,26 @@ const taking: readonly Row[] = [
     },
   ],
   [
-    'a migration that another owner has ended is asked what it came to',
+    'a migration that another owner has ended takes the replica to learn the outcome',
     { more: contested(view('ended', { lease: 2, migrationId: null, lastEnded: 'm1' })) },
     { do: 'own' },
   ],
   [
-    'with the same one the replica is taken again',
+    'a migration takes the replica again if the fencing token is unchanged',
     { more: contested(view('copy')) },
     { do: 'own' },
   ],
 ];
 
 const moving: readonly Row[] = [
-  ['each phase is a step', { more: owned('copy') }, { do: 'step', phase: 'copy' }],
+  ['a migration runs its current step', { more: owned('copy') }, { do: 'step', phase: 'copy' }],
   [
-    'a pause holds it',
+    'a paused migration waits instead of running its next step',
     { more: owned('copy', (one) => stand(one, 'paused')) },
     waits('paused', { waiting: { kind: 'paused', reason: expect.any(String), remedy: 'resume' } }),
   ],
   [
-    'a rollback is decided, also in a pause',
+    'a migration records a rollback even while it is paused',
     {
       more: owned('copy', (one) => {
         stand(one, 'paused');
@@ -218,7 +218,7 @@ const moving: readonly Row[] = [
     { do: 'change-direction', to: 'rollback' },
   ],
   [
-    'a rollback of one that soaks takes the lock first',
+    'a soaking migration takes the group’s lock before it rolls back',
     {
       more: owned('soak', (one) => {
         edit(one.decided).rollback = asked;
@@ -238,12 +238,12 @@ const moving: readonly Row[] = [
     { do: 'change-direction', to: 'forward' },
   ],
   [
-    'a cutover waits for approval',
+    'with approval "manual", a cutover waits for approval',
     { policy: { approval: 'manual' }, more: owned('swap') },
     waits('approval'),
   ],
   [
-    'an approval of another proof does not count',
+    'an approval of another proof does not permit the cutover',
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
@@ -253,7 +253,7 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
-    'nor does one whose window has ended',
+    'an approval whose window has ended does not permit the cutover',
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
@@ -263,7 +263,7 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
-    'nor one whose check of the group is old [I14]',
+    'an approval with an expired health check does not permit the cutover [I14]',
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
@@ -278,7 +278,7 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
-    'approved, it cuts over',
+    'a migration cuts over once its proof is approved',
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
@@ -288,7 +288,7 @@ const moving: readonly Row[] = [
     { do: 'step', phase: 'swap' },
   ],
   [
-    'a permission to stop that has expired is asked for again',
+    'a member asks again if its permission to stop the node has expired',
     {
       coordinator: rollout,
       more: owned('stop', (one) => (one.rollout.mayStopUntilMs = startMs)),
@@ -296,7 +296,7 @@ const moving: readonly Row[] = [
     waits('approval'),
   ],
   [
-    'what needs an operator waits for one',
+    'a migration with a failed step waits for an operator',
     {
       more: owned(
         'copy',
@@ -306,7 +306,7 @@ const moving: readonly Row[] = [
     waits('failed'),
   ],
   [
-    'abandoned, it ends whatever it waits for',
+    'an abandoned migration ends at once, even after a failed step',
     {
       more: owned('copy', (one) => {
         edit(one.trouble).problem = { kind: 'failed', reason: '', remedy: '' };
@@ -316,7 +316,7 @@ const moving: readonly Row[] = [
     { do: 'end', outcome: 'abandoned' },
   ],
   [
-    'the end of a rollback',
+    'a migration whose rollback has finished ends as rolled back',
     { more: owned('ended', (one) => (one.view = view('ended', { rollingBack: true }))) },
     { do: 'end', outcome: 'rolled-back' },
   ],
@@ -324,27 +324,27 @@ const moving: readonly Row[] = [
 
 const soaking: readonly Row[] = [
   [
-    'its lock is released',
+    'a migration releases its lock when the soak begins',
     { more: owned('soak', (one) => (one.locks.held = [lock])) },
     { do: 'release-locks' },
   ],
   [
-    'so is one that an earlier run has left',
+    'a soaking migration releases a lock that an earlier run has left',
     { more: owned('soak', (one) => (one.locks.stale = [lock])) },
     { do: 'release-locks' },
   ],
   [
-    'it soaks as long as the policy says',
+    'a migration soaks for as long as its policy says',
     { policy: { soakSeconds: 60 }, more: owned('soak') },
     waits('soak', { untilMs: startMs + 60_000 }),
   ],
   [
-    'it is probed meanwhile',
+    'a soaking migration wakes up for its next probe',
     { policy: { soakSeconds: 60, probeEverySeconds: 10 }, more: owned('soak') },
     waits('soak', { untilMs: startMs + 10_000 }),
   ],
   [
-    'the next probe follows the last one',
+    'a soaking node is probed again one interval after the last probe',
     {
       policy: { soakSeconds: 60, probeEverySeconds: 10 },
       more: owned('soak', (one) => (one.soak.probedMs = startMs - 10_000)),
@@ -352,7 +352,7 @@ const soaking: readonly Row[] = [
     { do: 'probe' },
   ],
   [
-    'a live one is compared again',
+    'a live migration is validated again during its soak',
     {
       policy: { soakSeconds: 60, validateEverySeconds: 10 },
       more: owned('soak', (one) => {
@@ -363,17 +363,17 @@ const soaking: readonly Row[] = [
     { do: 'step', phase: 'soak-validate' },
   ],
   [
-    'after it the source is kept until an operator finalizes',
+    'with manual finalize, a migration waits for an operator after its soak',
     { policy: { soakSeconds: 0, finalize: 'manual' }, more: owned('soak') },
     { do: 'wait', waiting: expect.objectContaining({ kind: 'finalize' }) },
   ],
   [
-    'or it is finalized by itself',
+    'with automatic finalize, a migration finalizes after its soak',
     { policy: { soakSeconds: 0, finalize: 'auto' }, more: owned('soak') },
     { do: 'step', phase: 'finalize' },
   ],
   [
-    'but not while its probe fails',
+    'a migration does not finalize automatically while its probe fails',
     {
       policy: { soakSeconds: 0, finalize: 'auto' },
       more: owned('soak', (one) => Object.assign(one.soak, { failures: 1, problem: 'no answer' })),
@@ -384,7 +384,7 @@ const soaking: readonly Row[] = [
     },
   ],
   [
-    'an operator ends it early',
+    'an operator’s finalize ends the soak early',
     {
       policy: { soakSeconds: 60 },
       more: owned('soak', (one) => (edit(one.decided).complete = asked)),
@@ -392,7 +392,7 @@ const soaking: readonly Row[] = [
     { do: 'step', phase: 'finalize' },
   ],
   [
-    'a cancelled workflow undoes nothing by itself',
+    'a workflow that is cancelled in its soak waits, and does not roll back',
     { more: owned('soak', (one) => (edit(one.decided).cancelled = true)) },
     waits('cancelled'),
   ],
@@ -400,16 +400,16 @@ const soaking: readonly Row[] = [
 
 describe('a migration', () => {
   describe.each([
-    ['that takes its replica', taking],
-    ['that moves it', moving],
-    ['that soaks', soaking],
+    ['before it owns its replica', taking],
+    ['in progress', moving],
+    ['in its soak', soaking],
   ])('%s', (_name, rows) => {
     test.each(rows)('%s', (_situation, given, expected) => {
       expect(nextAction(state(given), startMs)).toEqual(expect.objectContaining(expected));
     });
   });
 
-  test('keeps its state through JSON, from one run to the next', () => {
+  test('a migration’s state survives serialization to JSON unchanged', () => {
     const given = state({ coordinator: rollout, more: owned('swap') });
     edit(given.decided).approval = { ...proof, by: 'test', untilMs: never };
     given.rollout.mayStopUntilMs = never;

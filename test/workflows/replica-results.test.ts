@@ -36,7 +36,7 @@ const asked = { operationId: '1', by: 'ann', reason: 'a test' };
 const failure = { kind: 'failed', reason: 'it failed', remedy: 'repair it' } as const;
 const lock = { group: 'kv', requestId: '1', requestedMs: nowMs, isGranted: true, reason: null };
 
-/** It owns its replica in this phase, and has not begun if that is null. */
+/** A migration that owns its replica in this phase, or has not begun if the phase is null. */
 function at(phase: Phase | null, more: Fields<ReplicaState> = {}, policy = {}): ReplicaState {
   const state = new ReplicaState({ input: migration(policy), inputDigest: '' }, nowMs);
   if (phase !== null) afterOwn(state, { view: view(phase), control: null }, nowMs);
@@ -48,7 +48,7 @@ describe('a step that must be repeated', () => {
   const held = { did: 'look', outcome: 'held', next: 'stop-again' } as const;
   const differs = { outcome: 'different', next: 'copy' } as const;
 
-  /** @returns the places of the results after which an operator is asked, and the last reason */
+  /** @returns the position and the reason of each result after which an operator is asked */
   function askedAfter(results: readonly Result[]): unknown[] {
     const state = at('copy');
     return results.flatMap((result, i) => {
@@ -73,12 +73,12 @@ describe('a step that must be repeated', () => {
       ['5: the result was "stale" 5 times: why'],
     ],
     [{ did: 'swap', outcome: 'lost', next: 'copy' }, ['5: the result was "lost" 5 times: why']],
-  ])('asks an operator at its limit: %j', ([result, reasons]) => {
+  ])('a step that repeats %j needs an operator at its limit, if any', ([result, reasons]) => {
     expect(askedAfter(Array.from({ length: 6 }, () => result))).toEqual(reasons);
   });
 
   test.for(['look', 'rollback-look'] as const)(
-    'has its repetitions counted anew once a %s has passed',
+    'the count of repeated "held" results is reset once the step %s has passed',
     (did) => {
       expect(askedAfter([held, held, { did, outcome: 'done', next: 'copy' }, held])).toEqual([]);
     },
@@ -98,7 +98,7 @@ test.for([
   );
 });
 
-test('a comparison that fails in the soak is its problem, and stops nothing', () => {
+test('a validation that fails during the soak is recorded, but does not stop the migration', () => {
   const state = at('soak-validate');
   afterFailure(state, { ...failure, kind: 'other' }, { isResumed: false, nowMs });
   expect([state.trouble.problem, state.soak.problem]).toEqual([
@@ -116,7 +116,7 @@ describe('taking the replica', () => {
     ['soak', { reversion }, null],
     ['copy', {}, null],
   ] as const)(
-    'in the phase %s with %j keeps or drops an early finalize: %j',
+    'on taking a replica in phase %s with %j, an early finalize becomes %j',
     ([phase, more, left]) => {
       const state = at(null, { complete, ...more });
       afterOwn(state, { view: view(phase), control: null }, nowMs);
@@ -125,7 +125,7 @@ describe('taking the replica', () => {
   );
 
   test.for([false, true])(
-    'restores the machine’s pause unless it is lifted (%s) [OPS-16]',
+    'on taking a replica, a migration restores the machine’s pause unless it was lifted (%s) [OPS-16]',
     (isLifted) => {
       const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
       const state = at(null);
@@ -141,7 +141,7 @@ describe('taking the replica', () => {
     [view('soak'), {}, expect.stringContaining('adopted')],
     [null, {}, null],
   ] as const)(
-    'that was abandoned on its machine reports an adoption only if its record shows one: %$',
+    'a migration abandoned on its machine reports an adoption only if its record shows one (%$)',
     (row) => {
       const [found, more, reason] = row;
       const state = at(null, more);
@@ -154,13 +154,13 @@ describe('taking the replica', () => {
     },
   );
 
-  test('ends as superseded if its record is gone', () => {
+  test('a migration ends as superseded if its record is gone', () => {
     const state = at('copy');
     state.machine.ownership = { is: 'read', isContested: true, found: null };
     expect(nextAction(state, nowMs)).toEqual({ do: 'end', outcome: 'superseded' });
   });
 
-  test('stays contested however often its record is forgotten', () => {
+  test('a replica stays contested after its record is forgotten twice', () => {
     const { machine } = at('copy');
     expect(isContested(machine)).toBe(false);
     forgetRecord(machine);
@@ -170,7 +170,7 @@ describe('taking the replica', () => {
 });
 
 describe('a reverted machine [CUT-20]', () => {
-  test('is continued only once its record has been read', () => {
+  test('a migration on a reverted machine cannot be continued before its record is read again', () => {
     const state = at('soak');
     continueReverted(state, 'ann');
     expect(state.reversion).toBeUndefined();
@@ -179,13 +179,13 @@ describe('a reverted machine [CUT-20]', () => {
     expect(state.reversion).toMatchObject({ isAllowed: false });
   });
 
-  test('is not finalized', () => {
+  test('a migration on a reverted machine refuses a finalize', () => {
     const state = at('soak');
     afterReversion(state, failure);
     expect(() => replicaRequests.complete.check?.(state, asked)).toThrow('it must be soaking');
   });
 
-  test('may be rolled back, even in a phase that has no rollback', () => {
+  test('a migration on a reverted machine may roll back, even in a phase that has no rollback', () => {
     const state = at('finalize');
     const rollBack = () => replicaRequests.rollback.check?.(state, asked);
     expect(rollBack).toThrow('neither finalized');
@@ -197,7 +197,7 @@ describe('a reverted machine [CUT-20]', () => {
 describe('a request', () => {
   const refused = { problem: failure, rollback: asked };
 
-  test('to roll back may be repeated after a refusal, and be cancelled once', () => {
+  test('a refused rollback can be requested again, and cancelled only once', () => {
     const state = at('soak', refused);
     expect(() => replicaRequests.rollback.check?.(state, asked)).not.toThrow();
     replicaRequests.cancelRollback.check?.(state, asked);
@@ -205,14 +205,14 @@ describe('a request', () => {
     expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
   });
 
-  test('to finalize replaces a refused rollback', () => {
+  test('a finalize request replaces a refused rollback', () => {
     const state = at('soak', refused);
     replicaRequests.complete.apply(state, asked);
     expect(state.decided).toMatchObject({ rollback: null, complete: { by: 'ann' } });
     expect(state.trouble.problem).toBeNull();
   });
 
-  test('to approve needs the present proof, and is the rollout’s for a member', () => {
+  test('an approval must name the current proof, and is refused for a member of a rollout', () => {
     const approve = (state: ReplicaState, given = proof) =>
       replicaRequests.approveCutover.check?.(state, { ...asked, ...given });
     expect(() => approve(at(null))).toThrow('none yet');
@@ -222,7 +222,7 @@ describe('a request', () => {
     expect(() => approve(member)).toThrow('cluster/kv');
   });
 
-  test('to accept a loss names those that are offered', () => {
+  test('accepting a loss that is not offered is refused with the list of offered losses', () => {
     const state = at('start', { problem: failure, choices: ['source-lost', 'target-lost'] });
     expect(() =>
       replicaRequests.accept.check?.(state, { ...asked, loss: 'source-behind' }),
@@ -233,7 +233,7 @@ describe('a request', () => {
     [null, { do: 'end', outcome: 'abandoned' }, null],
     ['copy', { do: 'find-groups' }, 'rollback'],
     ['soak', { do: 'wait', waiting: { kind: 'cancelled' } }, null],
-  ] as const)('to cancel the workflow in %s leads to %j', ([phase, action, requested]) => {
+  ] as const)('cancelling a migration in %s leads to %j', ([phase, action, requested]) => {
     const state = at(phase, { complete: asked });
     cancelReplica(state);
     expect(nextAction(state, nowMs)).toMatchObject(action);
@@ -248,18 +248,18 @@ describe('the check of the group [AVAIL-2]', () => {
     [{}, 'passed', 'the others are a majority'],
     [{ isAbsent: true }, 'passed', 'it does not vote now'],
     [{ warning: 'one voter' }, 'warning', 'one voter'],
-  ] as const)('with the verdict %j has the status %s', ([more, status, measured]) => {
+  ] as const)('a group check with %j has the status %s', ([more, status, measured]) => {
     const remedy = status === 'passed' ? '' : expect.stringContaining('bear the stop');
     expect(groupFinding({ ...verdict, ...more })).toMatchObject({ status, measured, remedy });
   });
 
-  test('assumes an adapter if an earlier agent returns the node’s state', () => {
+  test('a node counts as having an adapter if an earlier agent returns its Raft state', () => {
     const hasAdapter = (answer: object) =>
       sightOf(answer as Parameters<typeof sightOf>[0]).hasAdapter;
     expect([raft('n1'), null].map((one) => hasAdapter({ raft: one }))).toEqual([true, false]);
   });
 
-  test('is left to a rollout that has adopted the migration, or to a recovery', () => {
+  test('a migration skips its group check if a rollout or a recovery is responsible for it', () => {
     const next = (state: ReplicaState, isRollback: boolean) => {
       state.locks.groups = [];
       return untilSpared(state, { nowMs, isRollback })?.do;
@@ -276,7 +276,7 @@ describe('the check of the group [AVAIL-2]', () => {
     [{ probedMs: nowMs }, { do: 'wait' }],
     [{ failures: 1 }, { do: 'request-lock', isForAbsent: true }],
   ])(
-    'of a node without an adapter, after the probes %j, leads to %j',
+    'before rolling back a node without an adapter, the probe state %j leads to %j',
     ([soak = {}, action = {}]) => {
       const node = { hasAdapter: false, verdict: { ...verdict, isAbsent: true, atMs: nowMs } };
       const state = at('soak', { node });
@@ -290,7 +290,7 @@ describe('the check of the group [AVAIL-2]', () => {
   );
 });
 
-test('a low disk is watched while the node is on its target and the machine answers', () => {
+test('free space is watched only while the node is on its target and its machine answers', () => {
   const wait = { do: 'wait', waiting: failure } as const;
   const isWatched = (phase: Phase, change: (state: ReplicaState) => unknown = () => {}) => {
     const shown = { space: { low: null, checkedMs: 0 }, waiting: { ...failure, sinceMs: 0 } };
@@ -307,7 +307,7 @@ test('a low disk is watched while the node is on its target and the machine answ
   ]).toEqual([false, false, false, false]);
 });
 
-test('an allowed trim does not delay the end, and a disk without a trim shows no failed one', () => {
+test('a possible trim does not delay a migration’s end, and a failed trim is hidden if none is possible', () => {
   const low = { reason: 'it is low', mayTrim: true };
   const state = at('soak', { space: { low, checkedMs: nowMs } }, { allow: ['trim-source'] });
   const end = { do: 'end', outcome: 'abandoned' } as const;
@@ -317,7 +317,7 @@ test('an allowed trim does not delay the end, and a disk without a trim shows no
   expect(replicaStatus(state).findings).toMatchObject([{ measured: 'it is low' }]);
 });
 
-test('an agent that names no computer is followed, and its record is read again', () => {
+test('if an agent reports no machine identity, the migration forgets the old one and repeats its preflight', () => {
   const state = at(null);
   Object.assign(state.machine, { computer: 'first boot', isChecked: true });
   afterRollCall(state, [{ agentId: 'a' }], nowMs);
@@ -329,7 +329,7 @@ test('a single migration is rescued only if its policy says so [AVAIL-6]', () =>
   expect(states.map(mayBeRescued)).toEqual([false, true]);
 });
 
-test('a status lists each step that has ended, and only a stopped node’s downtime', () => {
+test('a migration’s status lists each finished step, and shows downtime only for a stopped node', () => {
   const state = at('soak');
   for (const [i, phase] of (['stop', 'start', 'start', 'probe'] as const).entries()) {
     noteBeginning(state, phase, nowMs + i);
@@ -341,7 +341,7 @@ test('a status lists each step that has ended, and only a stopped node’s downt
   expect(effectOf(state).effect).toBeUndefined();
 });
 
-test('a status shows a slow mirror, and offers a resume while two agents answer', () => {
+test('a migration’s status shows a slow mirror, and offers a resume while two agents answer', () => {
   const state = at('soak');
   state.soak.writes = { check: 'writes', ok: true, measured: 'slow', limit: '', remedy: '' };
   expect(replicaStatus(state).actions).not.toContain('resume');
@@ -359,7 +359,7 @@ test.for<readonly [string, (state: ReplicaState) => unknown]>([
     (state) => Object.assign(state, { stage: 'preflight', soak: { startedMs: 1 } }),
   ],
   ['each group once', (state) => (state.locks.held = [lock, lock])],
-])('the invariant "%s" can fail', ([text, change]) => {
+])('a bad migration state breaks the invariant "%s"', ([text, change]) => {
   const state = at('copy');
   expect(brokenInvariants(replicaInvariants, state)).toEqual([]);
   change(state);

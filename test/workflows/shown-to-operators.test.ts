@@ -29,7 +29,7 @@ function failedIn(phase: 'start' | 'finalize'): ReplicaState {
   return state;
 }
 
-test('a replica that does not start on its target offers the rollback for as long as that is possible', () => {
+test('the advice after a failed start offers a rollback, but the advice after a failed finalize does not', () => {
   expect(failedIn('start').trouble.problem).toMatchObject({
     code: 'hook.failed',
     reason: 'exit code 1: why',
@@ -38,7 +38,7 @@ test('a replica that does not start on its target offers the rollback for as lon
   expect(failedIn('finalize').trouble.problem?.remedy).toBe('Repair it.');
 });
 
-test('a member that was seen while it was down is not shown as down once it has continued', () => {
+test('a member that was unreachable during its copy is no longer shown as down in its soak', () => {
   const state = cluster();
   const member = memberNamed(state, 'n2');
   if (member === undefined) throw new Error('there is no n2');
@@ -51,7 +51,7 @@ test('a member that was seen while it was down is not shown as down once it has 
   expect(memberStatus(member).standing).toBeNull();
 });
 
-test('a fleet may be resumed where an earlier run of it has left a cluster paused', () => {
+test('a fleet offers a resume if its earlier run has left a cluster paused', () => {
   const policy = rolloutPolicySchema.parse({ target: 'rocksdb:///{member}' });
   const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: 'test' };
   const state = new FleetState(request, nowMs);

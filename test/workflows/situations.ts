@@ -1,4 +1,4 @@
-/** What the tests of decisions begin from: a cluster of three, and what others tell a workflow. */
+/** Starting states for the tests of decisions: a cluster of three, and messages to a workflow. */
 import type { BindingView } from '../../activities/contract.ts';
 import type { StandingKind } from '../../core/decisions/decision.ts';
 import type { Phase } from '../../core/phases.ts';
@@ -33,7 +33,7 @@ export function raft(member: string, leader = 'n1'): RaftView {
   };
 }
 
-/** Of a replica, to where it is: nothing is moved. */
+/** The input of a migration whose source and target are the same. */
 export function migration(policy: object = {}): MigrationInput {
   return migrationInputSchema.parse({
     contractVersion: 1,
@@ -99,7 +99,7 @@ export function report(member: string, more: Partial<MemberReport> = {}): Member
   };
 }
 
-/** The record of a replica that m1 moves. */
+/** The binding record of a replica in the migration m1. */
 export function view(phase: Phase, more: Partial<BindingView> = {}): BindingView {
   return {
     lease: 1,
@@ -139,7 +139,7 @@ type Together<Parts> = (Parts extends unknown ? (part: Parts) => void : never) e
 
 /** The fields of a migration's or a fleet's state, together with those of its parts. */
 export type Fields<State> = Partial<State & Together<State[Owners & keyof State]>> & {
-  /** The kinds of the decisions that stand about the run itself. */
+  /** The kinds of decisions that are in force for the run itself. */
   readonly stands?: readonly StandingKind[];
 };
 

@@ -8,7 +8,7 @@ import {
 import { merged } from '../../core/decisions/ledger.ts';
 import type { Deciding } from '../../workflows/shared/decisions.ts';
 
-/** It has no time, unless the author has one. */
+/** The decision has no time, unless `author` has one. */
 export function decisionBy<Kind extends DecisionKind>(
   kind: Kind,
   subject: string,
@@ -18,7 +18,7 @@ export function decisionBy<Kind extends DecisionKind>(
   return { id, kind, subject, ...author };
 }
 
-/** Makes a decision about the run itself stand, without the orders that a request would send. */
+/** Adds a decision about the run itself, without the orders that a request would send. */
 export function stand<Kind extends DecisionKind>(
   state: Deciding,
   kind: Kind,
