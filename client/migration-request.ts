@@ -39,11 +39,15 @@ export interface MigrationRequest {
   /** Times and sizes are numbers, or texts such as `1h` and `50MiB`. */
   readonly policy?: NonNullable<z.input<typeof requestMigrationPolicySchema>>;
   /**
-   * By default, a stopped node is rescued, one that fails on its target is rolled back, and one of
-   * two voters is not stopped. A migration that is continued keeps those that it began with.
+   * By default, a stopped node is rescued, a node that fails on its target is rolled back, and one
+   * of two voters is not stopped. A migration that is continued keeps the safeguards that it began
+   * with.
    */
   readonly safeguards?: Partial<Safeguards>;
-  /** The gates of the control plane that it must pass. A continued migration keeps its own. */
+  /**
+   * The control plane's gates that the migration must pass. A continued migration keeps its own
+   * gates.
+   */
   readonly gates?: MigrationGates;
   /**
    * How to migrate. If null, the mode is live if the machine's storage host serves the replica, and

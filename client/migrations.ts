@@ -61,8 +61,9 @@ export interface Migrations {
    */
   plan(request: MigrationRequest): Promise<PlanAnswer>;
   /**
-   * Checks whether an agent serves the machine. If none does, it returns a message that says so and
-   * names machines that have one. It returns null if one does, or if that is unknown.
+   * Checks whether an agent serves the machine.
+   * @returns a message that no agent does, which names machines that have an agent; null if an
+   *   agent serves the machine, or if that is unknown
    */
   missingAgent?(host: string): Promise<string | null>;
   /** Reports the state of a migration. @throws `migration.not-found` */
@@ -74,7 +75,9 @@ export interface Migrations {
    */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
   pause(replica: MigrationRun, options?: PauseOptions): Promise<Accepted>;
-  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  /**
+   * Overrides these refusals from now on. The request retries nothing, so a resume usually follows.
+   */
   allow(
     replica: MigrationRun,
     allow: readonly Override[],
@@ -98,11 +101,12 @@ export interface Migrations {
   ): Promise<Accepted>;
   /**
    * Requests a return to the source.
-   * @throws `migration.illegal-action` when it is final or rolling back already
+   * @throws `migration.illegal-action` when the migration is final or rolling back already
    */
   rollback(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted>;
   /**
-   * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
+   * Cancels the rollback of a stopped replica. The replica stays on the target if the target has
+   * lost nothing.
    * @throws `migration.illegal-action` in every other situation, and after the rollback's own
    *   cutover
    */

@@ -49,7 +49,10 @@ export async function putInventory(
   }
 }
 
-/** The members that keep their storage. One whose machine cannot tell keeps the stored source. */
+/**
+ * Returns the members that keep their storage. If a member's machine cannot tell where the storage
+ * is, the member keeps the stored source.
+ */
 export async function keptSources(
   store: ControlStore,
   ask: AskMachines,
@@ -57,7 +60,8 @@ export async function keptSources(
 ): Promise<KeptSource[]> {
   const known = new Set<string>();
   for (const cluster of new Set(all.map((one) => one.cluster))) {
-    // `enroll` may have stored what a `migrate` has moved, which writes another audit log.
+    // An enrolled cluster counts too, because `migrate` may have moved it, and `migrate` writes a
+    // different audit log.
     if ((await hasHadRun(store, cluster)) || (await store.inventories.enrollment(cluster)))
       known.add(cluster);
   }

@@ -37,7 +37,9 @@ interface Arguments {
 }
 
 interface CallForm<Body extends BodyName> {
-  /** A command passes all its options as the body, so this picks the fields that it needs. */
+  /**
+   * A command passes all its options as the body, so this function picks the fields that it needs.
+   */
   readonly call: (body: BodyOf<Body>, options: Options) => Arguments[Body];
   readonly request: (...given: Arguments[Body]) => [BodyOf<Body>, Options | undefined];
 }

@@ -1,7 +1,7 @@
 /**
  * Every request that steers a migration or a rollout. The commands, the API's routes, the HTTP
- * clients' methods and the page's roles are made from these tables. The help and the page load
- * them, so they only name their bodies' schemas.
+ * clients' methods and the page's roles are made from these tables. The help and the page load the
+ * tables, so the tables only name their bodies' schemas.
  */
 import type { Hold } from '../core/decisions/decision.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';
@@ -11,20 +11,23 @@ import type { BodyName, BodyOf } from '../schemas/http/steering.ts';
 export interface SteeringCommand {
   /** What follows the subject in the help's example. */
   readonly example?: string;
-  /** It has an optional `--reason`. */
+  /** The command has an optional `--reason`. */
   readonly explains?: true;
-  /** It holds the run, so it has the options of the control store, which may have to keep it. */
+  /**
+   * The kind of hold that the command requests. Such a command has the options of the control
+   * store, because the store may have to keep the hold.
+   */
   readonly holds?: Hold['kind'];
-  /** It has `--wait`. */
+  /** The command has `--wait`. */
   readonly waits?: true;
-  /** It asks for confirmation, unless `--yes` is given. */
+  /** The command asks for confirmation, unless `--yes` is given. */
   readonly confirms?: true;
-  /** The choices of `--allow`, which it sends first as the request `allow`. */
+  /** The choices of `--allow`, which the command sends first as the request `allow`. */
   readonly overrides?: readonly Override[];
 }
 
 export interface SteeringRequest<Body extends BodyName = BodyName> {
-  /** The least role that the API accepts it from. */
+  /** The lowest role from which the API accepts the request. */
   readonly role: Role;
   /** Determines the schema of the route, and the arguments of the command and the method. */
   readonly body: Body;
@@ -270,5 +273,5 @@ export const fleetRequests = {
   },
 } satisfies SteeringRequests;
 
-/** The least role that the API accepts a request for a schedule from. */
+/** The lowest role from which the API accepts a request for a schedule. */
 export const scheduleRole: Role = 'admin';

@@ -60,7 +60,9 @@ export async function createSchedule(
   await declare(editor, whole, source);
 }
 
-/** Records an apply's ownership first, so that a later one can prune what a killed one created. */
+/**
+ * Records an apply's ownership first, so that a later apply can prune what a killed apply created.
+ */
 async function claim(...[editor, whole, source]: Parameters<typeof declare>): Promise<void> {
   const { schedule } = whole;
   try {
@@ -140,7 +142,7 @@ export async function updateSchedule(
   return { schedule, revision, changed };
 }
 
-/** @throws `schedule.changed` unless it is one of those that are expected */
+/** @throws `schedule.changed` unless the schedule has one of the expected revisions */
 export function requireRevision(
   schedule: string,
   expected: readonly string[] | undefined,
@@ -163,7 +165,7 @@ export type WholeSchedule = Omit<ScheduleGiven, 'paused' | 'note'> &
 export interface SchedulePreview {
   /** Null if the schedule does not exist. */
   readonly revision: string | null;
-  /** Empty if it does not exist, or would not change. */
+  /** Empty if the schedule does not exist, or would not change. */
   readonly differences: FieldDifference[];
   readonly plan: SchedulePlan;
 }
@@ -216,7 +218,7 @@ function comparedSettings(given: FleetSchedule): object {
 
 /**
  * Tells whether a change needs a new pinned configuration. New times alone keep the pinned
- * configuration. An empty change asks for the current one.
+ * configuration. An empty change asks for the current configuration.
  */
 function pinsAgain(change: ScheduleChange, basis: Basis | null, terms: Terms): boolean {
   const { fleet, policy, selection, allow, followInventory } = change;
@@ -242,7 +244,8 @@ async function pinningOf(
   const inventory =
     terms.inventory ?? terms.stored ?? (await editor.store.inventories.current())?.inventory;
   if (inventory === undefined) throw refusal(schedule, 'the control store has no inventory');
-  // A new selection is checked for mistyped names. The present one may name a removed cluster.
+  // A new selection is checked for mistyped names. The present selection may name a removed
+  // cluster.
   const isSameSelection = isSame(selection, basis?.selection ?? null);
   const clusters = stillSelected(inventory, selection).map(({ cluster }) => cluster);
   const isAsDeclared =

@@ -23,7 +23,10 @@ import {
   type Editor,
 } from './pinning.ts';
 
-/** Ends the note of a schedule that resumes when it has a cluster again. Schedules store it. */
+/**
+ * The suffix of the note of a schedule that resumes when it selects a cluster again. Existing
+ * schedules store this text.
+ */
 export const emptyMark = '[paused while it selects no cluster]';
 
 const attempts = 10;

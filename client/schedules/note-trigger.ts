@@ -2,7 +2,10 @@
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { StartedRun } from './schedule-run.ts';
 
-/** Never fails, because the run has started, and a caller would trigger another. */
+/**
+ * Stores the note. It never fails, because the run has started, and after an error the caller would
+ * trigger another run.
+ */
 export async function noteTrigger(
   { origins }: ControlStore,
   { schedule, fleet, rolloutId: id, reason: skipped }: StartedRun,

@@ -23,7 +23,7 @@ const shownRuns = 5;
 
 type Times = Pick<FleetSchedule, 'when' | 'timeZone' | 'paused'>;
 
-/** The plan lacks the freezes, which its caller adds. */
+/** Builds a schedule's plan without the freezes, which the caller adds. */
 export function schedulePlan(
   given: Times & Pick<FleetSchedule, 'policy'>,
   clusters: readonly Pick<ClusterRollout, 'cluster' | 'members'>[],

@@ -1,4 +1,7 @@
-/** A triggered run of a schedule. Its time names it, because its rollout may never begin. */
+/**
+ * A triggered run of a schedule. The scheduled time identifies the run, because its rollout may
+ * never begin.
+ */
 import type { MigrateFleetResult } from '../../workflows/messages.ts';
 
 /**
@@ -9,16 +12,16 @@ export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
 
 export interface ScheduleRun {
   readonly schedule: string;
-  /** In ISO 8601. */
+  /** The run's scheduled time, in ISO 8601. */
   readonly scheduledAt: string;
   readonly run?: TriggeredRun;
 }
 
 export interface StartedRun extends Required<ScheduleRun> {
   readonly fleet: string;
-  /** The id of its rollout and its report. */
+  /** The id of the run's rollout and of its report. */
   readonly rolloutId: string;
-  /** Why it was skipped. */
+  /** Why the run was skipped. */
   readonly reason?: string;
 }
 

@@ -4,7 +4,10 @@ import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
 import type { RunSources } from '../resume/run-sources.ts';
 import type { ScheduleRun, ScheduleRunResult } from './schedule-run.ts';
 
-/** Null unless this schedule has begun a rollout for that time, which has ended. */
+/**
+ * Reads a scheduled run's result. Null unless the schedule has begun a rollout for that time, and
+ * the rollout has ended.
+ */
 export async function storedResult(
   sources: RunSources,
   { schedule, scheduledAt, fleet }: ScheduleRun & { readonly fleet: string },

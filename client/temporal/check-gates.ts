@@ -10,7 +10,7 @@ import { controlTaskQueue } from '../../core/ids.ts';
 import type { checkGates } from '../../workflows/shared/gate-calls.ts';
 import { hasStore } from './recent-pollers.ts';
 
-/** Asks the queries, and runs no webhook or command. */
+/** Checks the named gates. It runs their queries, but no webhook or command. */
 export async function gateFindings(client: Client, check: GateCheck): Promise<Finding[]> {
   if (namedGates(check.names).length === 0) return [];
   const measured = 'no control worker with a store runs';

@@ -1,6 +1,6 @@
 /**
  * Plans, starts, watches and steers the rollout of a cluster. A second start with the same id finds
- * the first rollout. If that was abandoned or terminated, it continues.
+ * the first rollout. If that rollout was abandoned or terminated, the start continues it.
  */
 import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 
@@ -98,7 +98,7 @@ export interface SkipOptions extends OperationOptions {
 }
 
 export interface FinalizeOptions extends OperationOptions {
-  /** The members of a cluster, or the clusters of a fleet. No other one is finalized. */
+  /** The members of a cluster, or the clusters of a fleet, to finalize. No others are finalized. */
   readonly only?: readonly string[] | undefined;
 }
 
@@ -120,8 +120,8 @@ export class ClusterClient {
   }
 
   /**
-   * Starts the rollout, or finds the one with the same id. That one takes this input's members if
-   * some have been added or removed and nothing else differs. It also takes this
+   * Starts the rollout, or finds the rollout with the same id. An existing rollout takes this
+   * input's members if some have been added or removed and nothing else differs. It also takes this
    * client's signature.
    * @throws `usage.invalid`; `rollout.conflict` when the id was used with another input;
    *   `rollout.illegal-action` when another rollout of the cluster runs; `agent.duplicate`
@@ -146,7 +146,8 @@ export class ClusterClient {
     }));
     await this.#untilEnded(cluster);
     const { sources } = this.#interruptions;
-    // A running workflow has compared its own input, and a generated id stands for nothing yet.
+    // No comparison with the store is needed for a running workflow, which has compared its own
+    // input, or for a generated id, which has no input yet.
     const isCompared =
       request.rolloutId === undefined || (await sources.latest(workflowId))?.run === 'running';
     const isStored = !isCompared && (await requireSameCluster(sources, input));
@@ -190,8 +191,8 @@ export class ClusterClient {
 
   /**
    * Waits for a run that is about to end. A run that was abandoned or has its outcome ends once
-   * that is recorded. A start at that moment needs a new run, so it waits for the end, unless the
-   * store is down.
+   * that is recorded. A start at that moment needs a new run, so the start waits for the end,
+   * unless the store is down.
    */
   async #untilEnded(cluster: string): Promise<void> {
     const { workflowId } = clusterSubject(cluster);
@@ -322,8 +323,8 @@ export class ClusterClient {
   }
 
   /**
-   * Reads what a program needs to steer the rollout. Null if there is no rollout, or if it does not
-   * answer soon.
+   * Reads what a program needs to steer the rollout. Null if there is no rollout, or if the rollout
+   * does not answer soon.
    */
   standing(cluster: string): Promise<ClusterStanding | null> {
     return this.#calls.query<ClusterStanding>(clusterWorkflowId(cluster), 'clusterStanding');
@@ -363,7 +364,7 @@ export class ClusterClient {
     });
   }
 
-  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has the pause so far */
   pause(cluster: ClusterRun, options?: PauseOptions): Promise<Accepted> {
     return this.#holds.request(clusterSubject(cluster), { kind: 'paused', ...options }, (named) =>
       this.#update(cluster, 'pause', { options: named, extra: { reason: options?.reason } }),
@@ -379,7 +380,9 @@ export class ClusterClient {
     return this.#update(run, 'passGate', { options, extra: pass });
   }
 
-  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  /**
+   * Overrides these refusals from now on. The request retries nothing, so a resume usually follows.
+   */
   allow(
     cluster: ClusterRun,
     allow: readonly Override[],
@@ -434,8 +437,8 @@ export class ClusterClient {
 
   /**
    * Rolls back one member or, with null, all that have moved, the newest first.
-   * @throws `rollout.illegal-action` when none has begun, or it is final. With `endsIfNone`, the
-   *   rollout ends instead
+   * @throws `rollout.illegal-action` when no member has begun, or the member is final. With
+   *   `endsIfNone`, the rollout ends instead
    */
   rollback(
     cluster: ClusterRun,

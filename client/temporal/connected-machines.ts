@@ -32,7 +32,9 @@ export async function missingAgent(
     : `${missing}; connected machines include ${names.join(', ')}`;
 }
 
-/** Null if the server does not say. */
+/**
+ * Whether an agent has recently polled for the machine. Null if the server does not report that.
+ */
 export function isConnected(client: Client, host: string): Promise<boolean | null> {
   return recentPollers(client, { name: hostControlTaskQueue(host), kind: 'activity' }).then(
     (pollers) => pollers.length > 0,

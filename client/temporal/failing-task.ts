@@ -1,10 +1,10 @@
 /**
- * Finds out whether a running workflow is stuck because its task keeps failing (OPS-14). It changes
- * nothing, because a control worker of an earlier release fails in the same way.
+ * Finds out whether a running workflow is stuck because its task keeps failing (OPS-14). This
+ * module changes nothing, because a control worker of an earlier release fails in the same way.
  *
  * Temporal records only a task's first attempt. The SDK lets the later ones time out, so a history
  * may show no cause, and Temporal then refuses queries. Each signal makes the next attempt a first
- * one again, so the attempts since the last completed task are counted. Timeouts alone prove no
+ * attempt again, so the attempts since the last completed task are counted. Timeouts alone prove no
  * failure, because a slow machine causes them too, so they get no advice to replace the workflow.
  */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
@@ -20,19 +20,24 @@ import { recentPollers } from './recent-pollers.ts';
 
 const { TimeoutType, WorkflowTaskFailedCause } = proto.temporal.api.enums.v1;
 
-/** The attempt from which a recorded failure has repeated itself. */
+/** From this attempt on, a recorded failure counts as repeating. */
 const failedAttempt = 3;
 
-/** The same if every attempt has timed out, as a few also do on a busy machine. */
+/**
+ * Like `failedAttempt`, for a task whose attempts have all timed out. A few attempts also time out
+ * on a busy machine.
+ */
 const silentAttempt = 6;
 
 /**
- * While one run loops, the tasks of all others on its worker time out too. That worker has ended
- * within this time (worker/temporal/create-worker.ts).
+ * While one run loops, the tasks of all other runs on its worker time out too. That worker has
+ * ended within this time (worker/temporal/create-worker.ts).
  */
 const silentMs = 75_000;
 
-/** The newest events that are searched for failed tasks, among which are the signals. */
+/**
+ * How many of the newest events are searched for failed tasks. Signals count among these events.
+ */
 const newestEvents = 250;
 
 /** How the SDK says that the code does not match the history. */
@@ -67,8 +72,10 @@ export interface FailingTask {
 }
 
 /**
- * Null if the run's tasks do not keep failing, or no control worker is connected.
- * @param unanswered a run without a task shows only in a query that it cannot be replayed
+ * Describes a run's failing task. Null if the run's tasks do not keep failing, or no control worker
+ * is connected.
+ * @param unanswered the error of a query. If a run has no pending task, only a query shows that the
+ *   run cannot be replayed
  */
 export async function failingTask(
   client: Client,
@@ -110,8 +117,9 @@ export async function explained(
 }
 
 /**
- * Which attempt since the last completed task is pending, and when the first one failed. The
- * description may be older than the history, so it counts only if that has a failure too.
+ * Returns the number of the pending attempt since the last completed task, and when the first
+ * attempt failed. The run's description may be older than its history, so the description counts
+ * only if the history has a failure too.
  */
 async function attemptsOf(
   { workflowService, options: { namespace } }: Client,
@@ -144,7 +152,7 @@ async function attemptsOf(
 type ReversePage =
   proto.temporal.api.workflowservice.v1.IGetWorkflowExecutionHistoryReverseResponse;
 
-/** A task that no worker has taken has not failed, nor has one that the server has undone. */
+/** A task that no worker has taken has not failed, nor has a task that the server has undone. */
 function isFailedTask(event: proto.temporal.api.history.v1.IHistoryEvent): boolean {
   const { workflowTaskFailedEventAttributes: failed, workflowTaskTimedOutEventAttributes: late } =
     event;
@@ -152,7 +160,7 @@ function isFailedTask(event: proto.temporal.api.history.v1.IHistoryEvent): boole
   return failed != null && !causesOfServer.includes(failed.cause);
 }
 
-/** The failure since the last completed task, and the newest release that has completed one. */
+/** The failure since the last completed task, and the newest release that has completed a task. */
 async function readTasks(
   client: Client,
   { workflowId, runId }: WorkflowExecutionDescription,

@@ -1,6 +1,6 @@
 /**
  * Starts, watches and steers rollouts of fleets. A second start with the same rollout id finds the
- * first rollout. If its workflow was terminated or abandoned, it continues.
+ * first rollout. If its workflow was terminated or abandoned, the start continues the rollout.
  */
 import type { Client } from '@temporalio/client';
 
@@ -118,7 +118,8 @@ export class FleetClient {
       isSame: async (run) => {
         const standing = rolloutStanding(run, { ...fleetSubject(fleet), rolloutId, digest });
         if (standing !== 'closed') return standing === 'open';
-        // One that failed or was terminated continues. The start refuses an abandoned one.
+        // A rollout that failed or was terminated continues. The start refuses an abandoned
+        // rollout.
         if (run.status.name !== 'COMPLETED') return false;
         return (await this.result(given)).outcome !== 'abandoned';
       },
@@ -180,7 +181,7 @@ export class FleetClient {
     });
   }
 
-  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has the pause so far */
   pause(fleet: FleetRun, options?: PauseOptions): Promise<Accepted> {
     return this.#holds.request(fleetSubject(fleet), { kind: 'paused', ...options }, (named) =>
       this.#update(fleet, 'pause', named, { reason: options?.reason }),
@@ -196,7 +197,9 @@ export class FleetClient {
     return this.#update(run, 'passGate', options, pass);
   }
 
-  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  /**
+   * Overrides these refusals from now on. The request retries nothing, so a resume usually follows.
+   */
   allow(
     fleet: FleetRun,
     allow: readonly Override[],
@@ -218,7 +221,8 @@ export class FleetClient {
       const reason = `a person has rolled back ${listText(clusters)}`;
       if (!mayUndoAbandon)
         throw fail('auth.revival', { subject: subject.text, reason, actual: 'operate' });
-      // Only the running fleet knows of that rollback, and this form lifts no hold unasked.
+      // Only the running fleet knows of those clusters' rollbacks. This form of resume lifts only
+      // the holds that `lift` names.
       const given = { clusters, lift: lift ?? [], decides: { kind: 'resume' } } as const;
       return this.#update(fleet, 'resume', options, given).then(
         ({ accounts: _all, ...done }) => done,
@@ -235,7 +239,10 @@ export class FleetClient {
     );
   }
 
-  /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */
+  /**
+   * Allows the next wave.
+   * @throws `rollout.illegal-action` when no wave waits for an approval
+   */
   async approve(fleet: FleetRun, options?: ApproveOptions): Promise<Accepted> {
     const waveName = options?.wave;
     if (this.#calls.signer === null) return this.#update(fleet, 'approve', options, { waveName });

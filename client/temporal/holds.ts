@@ -81,7 +81,10 @@ export class Holds {
     }
   }
 
-  /** This machine may have the store of another control plane, which no worker of ours reads. */
+  /**
+   * Whether the store knows the run. This machine may have the store of another control plane,
+   * which none of this control plane's workers reads.
+   */
   async #knowsRun(store: StoreReader, { workflowId }: RunSubject): Promise<boolean> {
     const latest = await new TemporalSources(this.#options).latest(workflowId);
     const id = latest?.id ?? undefined;

@@ -51,7 +51,7 @@ interface Reading<Report> {
   /** Completes the report of a run that Temporal does not have. */
   readonly lost: (report: LostReport) => Report;
   readonly accounts?: (report: Report) => readonly Account[] | undefined;
-  /** Those that the workflow names, in case the store does not. */
+  /** The replicas that the workflow names, in case the store does not name them. */
   readonly replicas?: (report: Report) => PlacedReplica[];
 }
 
@@ -138,7 +138,10 @@ export class Interruptions {
     return given.lost({ id: run.id, run: 'other', startedAt, ...nothing, ...known });
   }
 
-  /** Of a workflow that does not answer, only the holds that wait for it are known (OPS-20). */
+  /**
+   * Reads the holds that the store keeps for a workflow. If the workflow does not answer, nothing
+   * else is known about it (OPS-20).
+   */
   async #keptHolds(subject: string, id: string): Promise<Pick<RunReport<never>, 'situation'>> {
     // Without the store in this process, the question would wait for the same worker.
     const answer = await this.#store?.recall({ subject, id, onlyHolds: true }).catch(() => null);
@@ -177,7 +180,7 @@ export class Interruptions {
     );
   }
 
-  /** Tells a member's running cluster of a lift that a start from the record has carried out. */
+  /** Notifies a member's running cluster of the holds that a start from the record has lifted. */
   async passLiftUp(
     { replica, migrationId }: { readonly replica: ReplicaName; readonly migrationId: string },
     lift: readonly string[],
@@ -226,7 +229,8 @@ export class Interruptions {
       });
       return true;
     } catch (error) {
-      // Somebody else has continued it at the same time, and has not meant to lift a pause either.
+      // Somebody else has continued the run at the same time, and has not meant to lift a pause
+      // either.
       const isRace = error instanceof WorkflowExecutionAlreadyStartedError;
       if (!isRace || (await this.sources.latest(workflowId))?.id !== rolloutId) throw error;
       return false;
@@ -234,7 +238,10 @@ export class Interruptions {
   }
 }
 
-/** Never in the past, because a standing freeze still holds an automatic finalize back. */
+/**
+ * Returns the rollout's deadline, but never a time in the past, because a standing freeze still
+ * delays an automatic finalize.
+ */
 function deadlineOf({ status, startedAt }: RunReport<unknown>): number {
   type Rollout = { readonly policy?: { readonly deadlineSeconds?: number | null } };
   const { rollout, ...fleet } = (status ?? {}) as Rollout & { readonly rollout?: Rollout };

@@ -1,7 +1,7 @@
 /**
  * Starts, watches and steers migrations. A second start with the same id finds the first migration.
- * It uses Temporal only. The machine's record is in the status of the running workflow or, if there
- * is none, in `quorumshift status --local`.
+ * This client uses only Temporal. The machine's record is in the status of the running workflow or,
+ * if there is none, in `quorumshift status --local`.
  */
 import type { Client } from '@temporalio/client';
 
@@ -130,11 +130,12 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * Checks whether an agent serves the machine. If none does, it returns a message that says so and
-   * names machines that have one. It returns null if one does, or if that is unknown.
+   * Checks whether an agent serves the machine.
+   * @returns a message that no agent does, which names machines that have an agent; null if an
+   *   agent serves the machine, or if that is unknown
    */
   missingAgent(host: string): Promise<string | null> {
-    // This only adds to a message, so it must not turn a start into a failure.
+    // The check only adds to a message, so it must not turn a start into a failure.
     return missingAgent(this.#client, host, this.#knownHosts).catch(() => null);
   }
 
@@ -184,7 +185,7 @@ export class MigrationClient implements Migrations {
     });
   }
 
-  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has the pause so far */
   pause(replica: MigrationRun, options?: PauseOptions): Promise<Accepted> {
     return this.#holds.request(migrationSubject(replica), { kind: 'paused', ...options }, (named) =>
       this.#update(replica, 'pause', named, { reason: options?.reason }),
@@ -200,7 +201,9 @@ export class MigrationClient implements Migrations {
     return this.#update(run, 'passGate', options, pass);
   }
 
-  /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+  /**
+   * Overrides these refusals from now on. The request retries nothing, so a resume usually follows.
+   */
   allow(
     replica: MigrationRun,
     allow: readonly Override[],
@@ -248,14 +251,15 @@ export class MigrationClient implements Migrations {
 
   /**
    * Requests a return to the source.
-   * @throws `migration.illegal-action` when it is final or rolling back already
+   * @throws `migration.illegal-action` when the migration is final or rolling back already
    */
   rollback(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
 
   /**
-   * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
+   * Cancels the rollback of a stopped replica. The replica stays on the target if the target has
+   * lost nothing.
    * @throws `migration.illegal-action` in every other situation, and after the rollback's own
    *   cutover
    */

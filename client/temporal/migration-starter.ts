@@ -38,8 +38,8 @@ export interface StartOptions {
   /** The reason for an immediate rollback, which the run decides before it does anything else. */
   readonly rollback?: string;
   /**
-   * The input is from a machine's record, and the run continues that migration. It needs no start
-   * order and gets none, because the machine could have written any input.
+   * The input is from a machine's record, and the run continues that migration. The run needs no
+   * start order and gets none, because the machine could have written any input.
    */
   readonly isFromRecord?: boolean;
   /** The id of the abandon that the start undoes. */
@@ -158,7 +158,7 @@ export class MigrationStarter {
     assert(placed !== undefined, 'an interrupted migration has a machine');
     const { replica, host, record } = placed;
     if (record === null || record?.migrationId === null) {
-      // It had not taken its replica, so only its workflow has its input and its order.
+      // The migration had not taken its replica, so only its workflow has the input and the order.
       const argument = await this.#sources.argumentOf(workflowId);
       const { state, ...first } = argument as Signed & { readonly state?: Signed };
       const [input, { signed }] = [inputIn(argument), state ?? first];
@@ -226,8 +226,8 @@ export class MigrationStarter {
       });
     }
     if (!sameId || open) return sameId;
-    // A run that failed or was terminated may be started again, and an abandoned one resumed. The
-    // new one adopts the machine's record.
+    // A run that failed or was terminated may be started again, and an abandoned run may be
+    // resumed. The new run adopts the machine's record.
     if (run.status.name !== 'COMPLETED') return false;
     const { outcome } = await runResult<MigrateReplicaResult>(
       this.#client,

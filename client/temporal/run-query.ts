@@ -42,7 +42,7 @@ export async function queryRun<Status>(
       return { status: await client.withDeadline(untilMs, ask), unanswered: null };
     } catch (error) {
       const cause = error instanceof Error && isGrpcServiceError(error.cause) ? error.cause : null;
-      // The server has a limit of its own, which a long wait outlasts.
+      // The server has its own time limit, which a long wait exceeds.
       if (cause?.code === grpcStatus.DEADLINE_EXCEEDED) continue;
       const said = cause?.details ?? messageOf(error);
       // The server buffers one query for each run, and refuses others meanwhile.

@@ -200,7 +200,7 @@ export class ScheduleClient {
     }: {
       readonly revision: string;
       readonly pinnedId?: string | undefined;
-      /** Also undoes an edit of the times in Temporal. */
+      /** If true, also undoes an edit of the times that was made directly in Temporal. */
       readonly restoresTimes?: boolean;
     },
   ): Promise<void> {
@@ -279,7 +279,7 @@ export class ScheduleClient {
   /** Lists schedules, sorted by name. It describes each one, which takes the server a moment. */
   async list(options: {
     readonly limit: number;
-    /** Gets each schedule that is skipped because its data in Temporal cannot be decoded. */
+    /** Called for each schedule that is skipped because its data in Temporal cannot be decoded. */
     readonly onUnreadable?: (schedule: string, reason: string) => void;
   }): Promise<ScheduleReport[]> {
     const names = await schedulesOf(this.#client);
@@ -287,7 +287,7 @@ export class ScheduleClient {
     for (const name of names.toSorted()) {
       if (reports.length >= options.limit) break;
       const report = await this.describe(name).catch((error: unknown) => {
-        // Deleted meanwhile: the list lags by a moment.
+        // The schedule was deleted meanwhile, because the list lags by a moment.
         if (hasCode(error, 'schedule.not-found')) return null;
         if (!hasCode(error, 'schedule.unreadable')) throw error;
         options.onUnreadable?.(name, `${error.message}. ${error.definition.remedy}`);
@@ -340,7 +340,7 @@ export class ScheduleClient {
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
   start(schedule: string): Promise<StartedRun> {
     return this.#found(schedule, async (handle) => {
-      // An unknown schedule gets no turn.
+      // Fail for an unknown schedule before taking a turn to trigger it.
       await handle.describe();
       const now = await triggerTurn(this.#client, schedule);
       const before = await handle.describe();

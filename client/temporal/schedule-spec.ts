@@ -34,7 +34,7 @@ export function refusedTimes(schedule: string, why: string, cause?: unknown): Er
 
 type Times = Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>;
 
-/** Null if Temporal accepts the zone. It gets one only with cron expressions. */
+/** Null if Temporal accepts the zone. Temporal is sent a zone only with cron expressions. */
 export function zoneProblem({ when, timeZone }: Omit<Times, 'schedule'>): string | null {
   if (!isZoneName(timeZone))
     return `"${timeZone}" is not a time zone: use an IANA name such as Europe/Berlin`;

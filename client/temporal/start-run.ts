@@ -10,7 +10,10 @@ import type { StartedRun } from '../schedules/schedule-run.ts';
 import { reportOf } from './schedule-report.ts';
 import { triggerRun } from './triggered-run.ts';
 
-/** Without a control worker, a run decides nothing within this time. */
+/**
+ * How long to wait for a run's decision. Without a control worker, the run decides nothing in this
+ * time.
+ */
 const decidedMs = 5_000;
 const lookMs = 200;
 
@@ -22,7 +25,10 @@ export async function watchedRuns(
   return (await describeWorkflow(client, scheduleWatchWorkflowId(schedule)))?.memo ?? {};
 }
 
-/** After the trigger, no error is thrown, because the caller would trigger another run. */
+/**
+ * Triggers a run. After the trigger, this function throws no error, because the caller would
+ * trigger another run.
+ */
 export async function startRun(
   client: Client,
   before: ScheduleDescription,

@@ -26,10 +26,13 @@ import { idIn } from '../run-names.ts';
 import { hasControlWorker, hasStore } from './recent-pollers.ts';
 import { outcomeOfRun, queryRun, terminationOf } from './run-query.ts';
 
-/** A control worker answers in well under a second. A start and a status work without one. */
+/**
+ * How long to wait for a control worker, which usually answers in well under a second. A start and
+ * a status also work without a worker.
+ */
 const answerMs = 5_000;
 
-/** An agent that runs answers in milliseconds. */
+/** How long to wait for an agent. A running agent answers in milliseconds. */
 const agentMs = 2_000;
 
 /** Reads the control store without a worker, in a process that has it open. */

@@ -99,14 +99,14 @@ export interface OperationOptions extends CallOptions {
 }
 
 export interface PauseOptions extends OperationOptions {
-  /** Every status shows it until the pause is lifted. */
+  /** The reason for the pause. Every status shows it until the pause is lifted. */
   readonly reason?: string | undefined;
 }
 
 /** A workflow, and how errors name it. */
 export interface Subject {
   readonly workflowId: string;
-  /** Its name in messages, such as `kv/n1`, `cluster kv`. */
+  /** The workflow's name in messages, such as `kv/n1`, `cluster kv`. */
   readonly text: string;
 }
 
@@ -172,7 +172,7 @@ export class WorkflowCalls {
     try {
       await this.client.workflow.getHandle(workflowId).signal('signedOrders', given);
     } catch (error) {
-      // It has ended.
+      // A workflow that is not found has ended, and needs no order.
       if (!(error instanceof WorkflowNotFoundError)) throw error;
     }
   }
@@ -217,7 +217,7 @@ export class WorkflowCalls {
       return true;
     } catch (error) {
       if (!(error instanceof WorkflowExecutionAlreadyStartedError)) throw error;
-      // Lost a race against another start: it is the same one, or a conflict.
+      // Another start has won the race. It has either started the same run, or is a conflict.
       const running = await this.describe(workflowId);
       if (running !== null && (await isSame(running))) return false;
       throw error;
@@ -258,7 +258,7 @@ export class WorkflowCalls {
   ): Promise<DescribedReport<Status>> {
     const { workflowId, runId } = before;
     const answer = await this.#status<Status>(before, name);
-    // It may have ended while the query waited.
+    // The run may have ended while the query waited.
     const description =
       (answer.status === null && (await describeWorkflow(this.client, workflowId, runId))) ||
       before;
