@@ -57,7 +57,7 @@ export class AuditTable {
   readonly #headFile: string;
   /** The last restore that this machine has seen, in the format of a head: its time and hash. */
   readonly #restoreFile: string;
-  /** Lines of earlier releases may hold a NUL. */
+  /** The SELECT of whole lines. Lines of earlier releases may contain a NUL. */
   readonly #selectLines: string;
 
   constructor(tables: StoreDatabase, controlDir: string) {
@@ -96,9 +96,9 @@ export class AuditTable {
   }
 
   /**
-   * Resets this machine's `audit.head` after a restore, because it may name a line that is gone. It
-   * writes such a loss to the log, and only then replaces the file. Each machine does so once for
-   * each restore.
+   * Resets this machine's `audit.head` after a restore, because the file may name a line that is
+   * gone. Such a loss is written to the log before the file is replaced. Each machine does so once
+   * for each restore.
    */
   acceptRestore(): void {
     if (this.#unseenRestore() === null) return;
@@ -278,7 +278,7 @@ function anyOf(
   separators: readonly string[],
 ): [string, Value[]] {
   const starts = names.flatMap((name) => separators.map((separator) => name + separator));
-  // A range uses the index. It ends where the last character is the next one.
+  // A range uses the index. The range ends at the prefix with its last character incremented.
   const endOf = (start: string): string =>
     start.slice(0, -1) + String.fromCodePoint((start.codePointAt(start.length - 1) ?? 0) + 1);
   const ranges = starts.map(() => ` OR (${column} >= ? AND ${column} < ?)`).join('');

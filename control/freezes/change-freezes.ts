@@ -19,14 +19,16 @@ import type { StoredFreeze } from './freeze-table.ts';
 import type { Coverage, Unfrozen } from '../../core/migration/inventory-coverage.ts';
 
 /**
- * The most standing and coming freezes. Those of everything are counted separately, so that no team
- * can keep an incident's freeze out.
+ * The maximum number of standing and coming freezes. Freezes of everything are counted separately,
+ * so that no team can use up the limit and block an incident's freeze.
  */
 export const mostFreezes = 5_000;
 
 const mostLabels = 32;
 
-/** A repeated operation arrives at the same freeze. */
+/**
+ * Derives a freeze's id from the operation id, so that a repeated operation finds the same freeze.
+ */
 export function freezeIdOf(operationId: string): string {
   return createHash('sha256').update(operationId).digest('hex').slice(0, 12);
 }
@@ -77,7 +79,7 @@ export async function checkedFreeze(
   coverage?: Coverage,
 ): Promise<Freeze> {
   const { name, cluster = null, labels = null } = request;
-  // SQLite would end the text there.
+  // SQLite would truncate the text at a NUL.
   const reason = request.reason.replaceAll('\0', '\u{fffd}');
   const createdMs = await store.freezes.now();
   const period = periodOf(request, createdMs);

@@ -14,7 +14,7 @@ export type FreezeScope =
   | { readonly clusters: readonly string[] }
   /** A fleet's pinned configuration. */
   | { readonly snapshot: string }
-  /** The same, for a caller that knows only the rollout. */
+  /** A fleet's pinned configuration, for a caller that knows only the rollout. */
   | { readonly fleet: string; readonly rolloutId: string };
 
 type Reading = Pick<ControlStore, 'freezes' | 'inventories' | 'snapshots' | 'rollouts'>;
@@ -22,14 +22,16 @@ type Reading = Pick<ControlStore, 'freezes' | 'inventories' | 'snapshots' | 'rol
 /** An answer names this many standing freezes, and as many coming ones. */
 const mostShown = 10;
 
-/** For a fleet, it names up to this many of each kind if they cover further clusters. */
+/**
+ * For a fleet, an answer names up to this many freezes of each kind if they cover further clusters.
+ */
 const mostNamed = 20;
 
 const pageClusters = 1000;
 
 /** The standing and the coming freezes that cover any of the clusters, in that order. */
 export async function freezesOf(store: Reading, scope: FreezeScope): Promise<RunFreeze[]> {
-  // Read first, so that a freeze which ends meanwhile still counts.
+  // Read the time first, so that a freeze which ends meanwhile still counts.
   const nowMs = await store.freezes.now();
   const kindsOf = (open: Freeze[]): Freeze[][] => [
     standingAt(open, nowMs),
@@ -47,7 +49,10 @@ export async function freezesOf(store: Reading, scope: FreezeScope): Promise<Run
   return kindsOf(open).flatMap((all) => withPositions(all, positionsOf, names.length));
 }
 
-/** Gives each position to the first freeze that covers it, so the answer has a bounded size. */
+/**
+ * Assigns each cluster's position to the first freeze that covers the cluster, so that the answer
+ * has a bounded size.
+ */
 function withPositions(
   freezes: readonly Freeze[],
   positionsOf: (freeze: Freeze) => readonly number[],
@@ -69,7 +74,10 @@ function withPositions(
   return [...found.slice(0, mostNamed), ...(rest[0] ? [merged(rest[0], rest)] : []), ...whole];
 }
 
-/** Lasts from the first start to the last end of the freezes. The next answer corrects that. */
+/**
+ * Merges freezes into a single freeze that lasts from their first start to their last end. The next
+ * answer corrects this approximation.
+ */
 function merged(first: RunFreeze, all: readonly RunFreeze[]): RunFreeze {
   const fromMs = Math.min(...all.map((one) => one.fromMs ?? -Infinity));
   const untilMs = Math.max(...all.map((one) => one.untilMs ?? Infinity));
@@ -98,7 +106,10 @@ export async function pinnedNames(
   return names;
 }
 
-/** Thousands of waiting clusters ask, and an inventory may have megabytes. */
+/**
+ * Caches each store's coverage, because thousands of waiting clusters ask, and an inventory may
+ * have megabytes.
+ */
 const lastRead = new WeakMap<object, { readonly digest: string; readonly coverage: Coverage }>();
 
 export async function coverageOf(store: Pick<ControlStore, 'inventories'>): Promise<Coverage> {

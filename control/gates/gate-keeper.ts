@@ -1,6 +1,7 @@
 /**
  * Asks the gates of the control plane's configuration. Only a definite answer passes or fails, and
- * every error is `unknown`. Answers reach Temporal and the API, so none names a URL or a command.
+ * every error is `unknown`. Answers reach Temporal and the API, so no answer names a URL or a
+ * command.
  */
 import { hostname } from 'node:os';
 
@@ -64,7 +65,7 @@ export class GateKeeper {
     }
   }
 
-  /** A query that names a member is asked for each, and the worst answer counts. */
+  /** A query that names a member is asked for each member, and the worst answer counts. */
   async #askQuery(gate: QueryGate, question: GateQuestion): Promise<GateAnswer> {
     const { fleet, cluster, moment, members, labels } = question;
     const labelled = Object.entries(labels).map(

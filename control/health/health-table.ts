@@ -26,9 +26,12 @@ export interface ClusterCheck extends Pick<
   readonly sampledMs: number;
   /** A digest of the members and schedules that were checked. */
   readonly subject: string;
-  /** Whether Temporal listed a failed run of it. */
+  /** Whether Temporal listed a failed run of the cluster. */
   readonly isListed?: boolean;
-  /** The keys of its problems, or none if only a run has notified of them. Absent before 0.11.0. */
+  /**
+   * The keys of the cluster's problems, or none if only a run has notified of them. Absent before
+   * 0.11.0.
+   */
   readonly notified?: readonly string[];
 }
 
@@ -40,7 +43,7 @@ export interface ScheduleCheck {
   readonly lastMs: number | null;
   readonly skipped: number;
   readonly problem: string | null;
-  /** Present while an operator has paused it. A short pause is not reported. */
+  /** Present while an operator has paused the schedule. A short pause is not reported. */
   readonly pause?: {
     readonly text: string;
     readonly sinceMs: number;
@@ -135,7 +138,10 @@ export class HealthTable {
     );
   }
 
-  /** By checked cluster, the failure in the audit log that no decision has followed yet. */
+  /**
+   * Returns, for each checked cluster, the failure in the audit log that no decision has followed
+   * yet.
+   */
   openFailures(): Map<string, { atMs: number; reason: string }> {
     const rows = this.#tables.all(
       `SELECT c.name, a.at, a.reason FROM last_check c CROSS JOIN audit a

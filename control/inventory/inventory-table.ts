@@ -46,7 +46,7 @@ export interface InventoryReplacement {
   readonly dryRun: boolean;
   /** If given, any other loss of a cluster is refused, except in a dry run. */
   readonly losses?: Losses;
-  /** An apply gives the clusters that it or an earlier one has declared. */
+  /** Set by an apply: the clusters that this apply or an earlier apply has declared. */
   readonly applied?: readonly string[];
 }
 
@@ -114,13 +114,16 @@ export class InventoryTable {
     return { tag: revisionTag(before), members };
   }
 
-  /** The clusters that an apply has declared, and that a later one may therefore delete. */
+  /** The clusters that an apply has declared, and that a later apply may therefore delete. */
   applied(): string[] {
     const rows = this.#tables.all('SELECT cluster FROM applied_cluster ORDER BY cluster');
     return rows.map((row) => text(row, 'cluster'));
   }
 
-  /** A cluster that is removed by other means, and added again, is no longer an apply's. */
+  /**
+   * Records which clusters belong to an apply. A cluster that is removed by other means, and added
+   * again, no longer belongs to an apply.
+   */
   #noteApplied({ clusters }: DeclaredInventory, names: readonly string[]): void {
     const applied = new Set(names);
     const rows = clusters.flatMap(({ cluster }) => (applied.has(cluster) ? { cluster } : []));
@@ -129,15 +132,17 @@ export class InventoryTable {
   }
 
   /**
-   * Adds, replaces or removes one cluster, whatever has happened to the others. Null is no cluster.
-   * @throws `inventory.changed` unless it is still as `before`, or as `after` already
+   * Adds, replaces or removes one cluster, whatever has happened to the others. Null stands for an
+   * absent cluster.
+   * @throws `inventory.changed` unless the stored cluster equals `before`, or already equals
+   *   `after`
    */
   replaceCluster(change: {
     readonly name: string;
     readonly before: DeclaredCluster | null;
     readonly after: DeclaredCluster | null;
     readonly by: string;
-    /** Is stored in the same transaction. */
+    /** The enrollment record, which is stored in the same transaction. */
     readonly enrollment?: EnrollmentRecord | undefined;
   }): InventoryRevision {
     const { name, before, after, by, enrollment } = change;

@@ -29,7 +29,7 @@ export class MachinePlaces {
   readonly #machines = new Map<string, Map<string, Taken>>();
   readonly #base: MachinePlaces | null;
 
-  /** @param base has claims that count here too, and is not changed */
+  /** @param base a set of claims that also count in this set. It is not changed */
   constructor(families: FamilyRegistry, base: MachinePlaces | null = null) {
     this.#families = families;
     this.#base = base;
@@ -47,8 +47,8 @@ export class MachinePlaces {
     const takenAt = (path: string): Taken | undefined => known.get(path) ?? inherited?.get(path);
     const places = this.#keysOf(uris).map((path) => ({ path, outer: ancestors(path) }));
     for (const { path, outer } of places) {
-      // First the same path or one that contains a claimed location, then a location that contains
-      // this one.
+      // Check first whether the path equals or contains a claimed location, and then whether a
+      // claimed location contains the path.
       const around = outer.map(takenAt).filter((one) => one?.isPlace === true);
       const other = [takenAt(path), ...around].find((one) => one && one.owner !== owner);
       if (other !== undefined) return { owner: other.owner, place: path };

@@ -32,7 +32,7 @@ export class NoticeSender {
   constructor(options: {
     readonly store: ControlStore;
     readonly notify: NotifyConfig;
-    /** Gets the output of a command that has failed. */
+    /** The directory that receives the output of a failed command. */
     readonly controlDir: string;
     readonly log: Log;
     readonly pageUrl?: string | undefined;
@@ -85,7 +85,10 @@ export class NoticeSender {
   }
 }
 
-/** A run that has ended links to its report, and any other to its screen. */
+/**
+ * Adds a link to the notification: to the report if the run has ended, and otherwise to the run's
+ * screen.
+ */
 function withLink(notice: StoredNotice, pageUrl?: string): StoredNotice & { link?: string } {
   const { subject, run, totals } = notice;
   const [kind = '', ...names] = subject.split('/');

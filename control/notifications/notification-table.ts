@@ -15,9 +15,9 @@ export interface StoredNotice {
   readonly text: string;
   /** ISO 8601, UTC. */
   readonly at: string;
-  /** The id of the subject's run that it is about. */
+  /** The id of the subject's run that the notification is about. */
   readonly run?: string;
-  /** Only at the end of that run. */
+  /** Present only at the end of the run. */
   readonly outcome?: string;
   readonly totals?: ReportTotals;
 }
@@ -28,13 +28,19 @@ export interface NoticeOfRun {
   readonly isEnd?: boolean;
 }
 
-/** A run stores its report and its last notification side by side. */
+/**
+ * How long a run's last notification waits for the report, because the run stores both
+ * concurrently.
+ */
 const reportMs = 5_000;
 
 /** The retry delays. After a day of failures, a notification is out of date. */
 const waitsMs = [1_000, 5_000, 30_000, 120_000, 600_000, 1_800_000, 3_600_000, 21_600_000] as const;
 
-/** While one process sends a notification, no other does, unless the first has died. */
+/**
+ * How long a process's claim on a notification lasts. No other process sends the notification
+ * meanwhile, unless the first has died.
+ */
 const sendingMs = 120_000;
 
 /** How long sent notifications are remembered for deduplication. */

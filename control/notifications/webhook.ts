@@ -36,7 +36,9 @@ export async function postSigned(webhook: Webhook, { id, body }: Message): Promi
   return response.status;
 }
 
-/** Follows no redirect. The time limit also covers the response's body. */
+/**
+ * Sends a POST request, and follows no redirect. The time limit also covers the response's body.
+ */
 export function post(
   url: URL,
   request: Pick<Webhook, 'headers' | 'timeoutSeconds'> & {
@@ -54,7 +56,10 @@ export function post(
   return fetch(url, { method: 'POST', headers, body: request.body, redirect: 'error', signal });
 }
 
-/** The file is read each time, so that the secret can be replaced while the process runs. */
+/**
+ * Signs a message. The secret's file is read each time, so that the secret can be replaced while
+ * the process runs.
+ */
 async function signature(
   secretFile: string | undefined,
   { id, body }: Message,

@@ -32,7 +32,7 @@ const rules = {
   },
   load_balance_hosts: { variable: 'PGLOADBALANCEHOSTS', values: ['disable'] },
   channel_binding: { variable: 'PGCHANNELBINDING', values: ['disable', 'prefer', 'require'] },
-  // Without Kerberos, libpq too continues after `prefer`.
+  // Without Kerberos, libpq also connects under `prefer`.
   gssencmode: { variable: 'PGGSSENCMODE', values: ['disable', 'prefer'] },
   sslmode: {
     variable: 'PGSSLMODE',
@@ -68,10 +68,13 @@ const refusedVariables = [
 
 export type OptionName = keyof typeof rules;
 
-/** An option that is empty is absent. */
+/** An empty option is treated as absent. */
 export type LibpqOptions = Readonly<Partial<Record<OptionName, string>>>;
 
-/** The URL takes precedence. @throws Error that names the option or variable */
+/**
+ * Reads the options from the URL and the environment. The URL takes precedence.
+ * @throws Error that names the option or variable
+ */
 export function libpqOptions(url: string, env: NodeJS.ProcessEnv): LibpqOptions {
   const given = optionsIn(url);
   const unknown = [...given.keys()].find((name) => !Object.hasOwn(rules, name));
@@ -89,7 +92,10 @@ export function libpqOptions(url: string, env: NodeJS.ProcessEnv): LibpqOptions 
   return Object.fromEntries(entries);
 }
 
-/** Unlike in a form, `+` is no space. The last of several values counts. */
+/**
+ * Reads a URL's options. Unlike in a form, `+` does not mean a space. The last of several values
+ * counts.
+ */
 function optionsIn(url: string): Map<string, string> {
   const { username, hostname, port, pathname } = new URL(url);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');

@@ -15,13 +15,19 @@ import { postgresTls } from './postgres-tls.ts';
 /** `pg` gives this error no code. */
 const noTls = 'The server does not support SSL connections';
 
-/** The store's thread waits a minute for this one. */
+/**
+ * The longest connection timeout. The store's thread waits only a minute for the connection's
+ * thread.
+ */
 const longestConnectSeconds = 50;
 
-/** Linux accepts no more. */
+/** Linux accepts no larger value. */
 const longestIdleSeconds = 32_767;
 
-/** Reads the password and the certificates each time, so that they can be rotated. */
+/**
+ * Connects to PostgreSQL. It reads the password and the certificates each time, so that they can be
+ * rotated.
+ */
 export async function connectPostgres(
   { url, passwordFile }: PostgresConfig,
   env: NodeJS.ProcessEnv,
@@ -79,7 +85,7 @@ async function connectWith(
   ssl: NonNullable<ClientConfig['ssl']>,
 ): Promise<Client> {
   const client = new Client(clientConfig(options, ssl));
-  // The next statement fails, and reports it.
+  // The next statement fails, and reports the error.
   client.on('error', () => {});
   try {
     const isBound = options.channel_binding === 'require';
@@ -110,7 +116,10 @@ async function requireSession(client: Client, wanted: string): Promise<void> {
   if (rowCount !== 0) throw new Error(`it does not meet target_session_attrs=${wanted}`);
 }
 
-/** `pg` only prefers channel binding, so other requests are cut off before it sends a password. */
+/**
+ * Connects with channel binding required. `pg` only prefers channel binding, so any other
+ * authentication request is cut off before `pg` sends a password.
+ */
 async function connectWithChannelBinding(client: Client): Promise<void> {
   const { connection } = client;
   const unbound = new Error('channel_binding=require needs TLS and SCRAM authentication');

@@ -22,9 +22,10 @@ import { PostgresConnection } from './postgres-connection.ts';
 import type { PostgresResult } from './postgres-messages.ts';
 
 /**
- * The first time-out frees the lock of a process whose machine has died. The second ends a wait for
- * it before the client gives up, which the server would not notice. A commit must be durable even
- * if the server's default is not, and a stricter default stays. The lock's number is arbitrary.
+ * Begins a change. The first time-out frees the lock of a process whose machine has died. The
+ * second ends a wait for the lock before the client gives up, because the server would not notice
+ * that. A commit must be durable even if the server's default is not, and a stricter default is
+ * kept. The lock's number is arbitrary.
  */
 const beginChange = `BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '10s';
@@ -44,7 +45,10 @@ export class PostgresDatabase implements VersionedDatabase {
   readonly #connection: PostgresConnection;
   #inTransaction = false;
 
-  /** It must exist, and is not converted. @throws `store.unavailable`, `store.unusable` */
+  /**
+   * Opens the store. The database must exist, and the store is not converted.
+   * @throws `store.unavailable`, `store.unusable`
+   */
   static open(config: PostgresConfig, { create }: { readonly create: boolean }): PostgresDatabase {
     const database = new PostgresDatabase(new PostgresConnection(config));
     try {
@@ -71,7 +75,8 @@ export class PostgresDatabase implements VersionedDatabase {
     return this.#transaction(beginChange, () => {
       const find = 'SELECT id FROM store_change WHERE id = ?';
       if (attempt === null || this.one(find, id) === null) attempt = { result: work() };
-      // A write in either case, so that the commit waits for synchronous standbys.
+      // Write even if the first attempt has committed, so that the commit waits for synchronous
+      // standbys.
       this.#query(`DELETE FROM store_change WHERE at < now() - interval '1 hour';
         INSERT INTO store_change(id) VALUES ('${id}') ON CONFLICT (id) DO UPDATE SET at = now()`);
       return attempt.result;
@@ -100,7 +105,10 @@ export class PostgresDatabase implements VersionedDatabase {
     return count(this.one(sql) ?? {}, 'ms');
   }
 
-  /** Leaves a standby, so that the next call finds out whether the name leads to a new primary. */
+  /**
+   * Whether the server accepts writes. The connection to a standby is closed, so that the next call
+   * finds out whether the name leads to a new primary.
+   */
   isWritable(): boolean {
     const found = this.one(`SELECT current_setting('transaction_read_only') AS read_only`);
     if (found?.['read_only'] === 'off') return true;
@@ -112,7 +120,7 @@ export class PostgresDatabase implements VersionedDatabase {
     return '*';
   }
 
-  /** PostgreSQL shows a commit only once it is durable. */
+  /** Does nothing, because PostgreSQL shows a commit only once it is durable. */
   syncLog(): void {}
 
   close(): void {
@@ -177,7 +185,7 @@ export class PostgresDatabase implements VersionedDatabase {
     return server['store'] !== null && this.version() > 0;
   }
 
-  /** Another process may have been first. */
+  /** Creates the store's tables, unless another process has done so first. */
   #create(): void {
     if (this.#hasStore()) return;
     this.#query(ownTables);

@@ -16,8 +16,8 @@ import type {
 const { config, port, replies } = workerData as PostgresThreadData;
 
 /**
- * SQLSTATEs that another connection may not meet: connection errors, shutdowns and time-outs, and a
- * server that has become a standby.
+ * SQLSTATEs that may not recur on a new connection: connection errors, shutdowns and time-outs, and
+ * a server that has become a standby.
  */
 const lostStates = /^(08|57|25P03|55P03|25006)/;
 
@@ -28,7 +28,9 @@ let client: Client | null = null;
 types.setTypeParser(types.builtins.INT8, Number);
 types.setTypeParser(types.builtins.TEXT, unescaped);
 
-/** PostgreSQL's text cannot hold a NUL. The noncharacter U+FFFF escapes it, and itself. */
+/**
+ * PostgreSQL's text cannot hold a NUL. The noncharacter U+FFFF escapes both NUL and U+FFFF itself.
+ */
 function escaped(value: Value): Value {
   if (typeof value !== 'string') return value;
   return value.replaceAll('\uffff', '\uffff1').replaceAll('\0', '\uffff0');
@@ -67,7 +69,7 @@ async function answer(request: PostgresRequest): Promise<PostgresReply> {
 }
 
 function reasonOf(error: unknown): string {
-  // One for each address of the server's name.
+  // An AggregateError has one error for each address of the server's name.
   if (error instanceof AggregateError) return error.errors.map(reasonOf).join('; ');
   const message = messageOf(error);
   return message.includes('client password must be') ? 'it requires a password' : message;

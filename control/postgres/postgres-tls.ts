@@ -10,7 +10,7 @@ import type { ConnectionOptions, SecureVersion } from 'node:tls';
 import { isLoopback } from '../../core/loopback.ts';
 import type { LibpqOptions } from './libpq-options.ts';
 
-/** Of Debian and Alpine, Red Hat, and SUSE. */
+/** The system's CA bundles on Debian and Alpine, Red Hat, and SUSE. */
 const bundles = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',

@@ -9,7 +9,8 @@ import type { ScheduleRunNote } from './origin-table.ts';
 import { totalsOf } from './write-report.ts';
 
 /**
- * @param id null for the newest run, so that an earlier one is never taken for it
+ * @param id null for the newest run, in which case an earlier run's report is never returned
+ *   instead
  * @throws `report.unfinished`; `report.not-found`, which names the newest ids
  */
 export async function findReport(
@@ -56,7 +57,10 @@ function skippedReport({ fleet, id, schedule, skipReason, atMs }: ScheduleRunNot
   };
 }
 
-/** Adds the person and the reason. A short run may end before its trigger has stored those. */
+/**
+ * Adds who has started the run, and why. A short run may end before its trigger has stored those
+ * facts.
+ */
 export async function withOrigin<Report extends ReportSummary>(
   { origins }: ControlStore,
   report: Report,

@@ -1,6 +1,6 @@
 /**
- * How runs came about, where their workflows do not know it: who has triggered a schedule, why a
- * person has started a run, and which runs of a schedule never began (OPS-27).
+ * Stores the facts about a run's origin that its workflow does not know: who has triggered a
+ * schedule, why a person has started a run, and which runs of a schedule never began (OPS-27).
  */
 import type { RunName } from '../runs/kept-run-table.ts';
 import { count, text, textOrNull } from '../store/control-tables.ts';
@@ -12,9 +12,9 @@ export interface ScheduleRunNote {
   readonly id: string;
   readonly fleet: string;
   readonly triggeredBy: string | null;
-  /** That of the trigger. */
+  /** The reason that was given with the trigger. */
   readonly reason: string | null;
-  /** Null unless it will never begin. */
+  /** Why the run was skipped. Null unless the run will never begin. */
   readonly skipReason: string | null;
   /** What the run's own workflow has decided. Temporal counts the runs that it skips itself. */
   readonly state: 'missed' | 'skipped' | 'dropped' | null;
@@ -32,7 +32,10 @@ export class OriginTable {
     this.#tables = tables;
   }
 
-  /** Durably adds what is given. The trigger and the run each know a part, in any order. */
+  /**
+   * Durably adds the given fields to a run's note. The trigger and the run each know some fields,
+   * and may write in either order.
+   */
   noteScheduled(note: Named & Pick<ScheduleRunNote, 'fleet'> & Partial<ScheduleRunNote>): void {
     const { triggeredBy = null, reason = null, skipReason = null, state = null } = note;
     const kept = ['triggered_by', 'reason', 'skip_reason', 'state'];
@@ -77,7 +80,7 @@ export class OriginTable {
     return row && noteOf(row);
   }
 
-  /** Durably stores the reason. That of the first start stays. */
+  /** Durably stores the reason. The reason of the first start is kept. */
   noteReason({ subject, id, reason }: RunName & { readonly reason: string }): void {
     const sql = 'INSERT INTO start_reason VALUES (?, ?, ?) ON CONFLICT DO NOTHING';
     this.#tables.run(sql, subject, id, storable(reason));

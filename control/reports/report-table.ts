@@ -6,7 +6,9 @@ import { text } from '../store/control-tables.ts';
 import { placeholders, type Row, type StoreDatabase } from '../store/store-database.ts';
 import { OriginTable, type Unbegun } from './origin-table.ts';
 
-/** For each fleet, cluster and replica. That is more than a year of weekly runs. */
+/**
+ * How many reports are kept for each fleet, cluster and replica: more than a year of weekly runs.
+ */
 export const keptReports = 60;
 
 const newestFirst = 'ORDER BY ended_at DESC, run_id DESC';
@@ -20,7 +22,8 @@ export class ReportTable {
 
   /**
    * Durably stores the report. An abandoned run may end again, and its later report counts.
-   * @param unbegun such runs are only noted, so that a long freeze displaces no real report
+   * @param unbegun set for a run that never began. Such a run is only noted, so that a long freeze
+   *   displaces no real report
    */
   put({ members, ...given }: FinalReport, unbegun?: Unbegun): void {
     const { subject, id, endedMs, reason, parent = null } = given;
@@ -59,7 +62,7 @@ export class ReportTable {
     });
   }
 
-  /** Without an id, it returns the subject's newest report. */
+  /** Reads a report. Without an id, it returns the subject's newest report. */
   get({ subject, id }: { subject: string; id: string | null }): FinalReport | null {
     const row =
       id === null
@@ -75,7 +78,10 @@ export class ReportTable {
     return row && reportOf(row);
   }
 
-  /** A fleet's rollout and those of its clusters have one id. */
+  /**
+   * Reads all reports with this id. A fleet's rollout shares its id with the rollouts of its
+   * clusters.
+   */
   withId(id: string): FinalReport[] {
     return this.#tables.all('SELECT * FROM run_report WHERE run_id = ?', id).map(reportOf);
   }
@@ -86,7 +92,7 @@ export class ReportTable {
     return row && summaryOf(row);
   }
 
-  /** By subject, for those that have a report with this id. */
+  /** Returns the totals of each subject that has a report with this id. */
   totalsOf({
     subjects,
     id,
@@ -101,13 +107,13 @@ export class ReportTable {
     return new Map(found.map(({ subject, totals }) => [subject, totals]));
   }
 
-  /** Those of all runs that are not part of another. The newest comes first. */
+  /** Lists the summaries of all runs that are not part of another run, newest first. */
   recent({ limit }: { readonly limit: number }): ReportSummary[] {
     const sql = `SELECT summary FROM run_report WHERE parent IS NULL ${newestFirst} LIMIT ?`;
     return this.#tables.all(sql, limit).map(summaryOf);
   }
 
-  /** The newest comes first. */
+  /** Lists the subject's summaries, newest first. */
   summaries(subject: string): ReportSummary[] {
     const sql = `SELECT summary FROM run_report WHERE subject = ? ${newestFirst}`;
     return this.#tables.all(sql, subject).map(summaryOf);

@@ -20,7 +20,7 @@ export interface EndedMember extends Pick<
   'member' | 'host' | 'outcome' | 'reason' | 'noWrites'
 > {
   readonly effect: Effect | undefined;
-  /** Its node was not stopped. */
+  /** Whether the member was migrated live, so that its node was not stopped. */
   readonly isLive: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface RunEnding
   extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs' | 'decided'>, WithGates {
   /** Absent for a fleet. */
   readonly members?: readonly EndedMember[];
-  /** Set if it is a schedule's run that has not begun its rollout. */
+  /** Set for a schedule's run that has not begun its rollout. */
   readonly unbegun?: Unbegun;
 }
 
@@ -72,7 +72,10 @@ export async function writeReport(
   return report.totals;
 }
 
-/** Names the person who has skipped the member or its cluster, before the cause of a failure. */
+/**
+ * Puts the person who has skipped the member or its cluster into the row's reason, in front of the
+ * cause of a failure.
+ */
 function withSkip(row: ReportedMember, skips: ReadonlyMap<string, Decision>): ReportedMember {
   const own = skips.get(replicaWorkflowId(row));
   const skip = own ?? skips.get(clusterWorkflowId(row.cluster));

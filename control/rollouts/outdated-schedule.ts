@@ -15,7 +15,10 @@ interface Cluster {
 
 const shownNames = 5;
 
-/** Ignores names that the inventory no longer has, and may select nothing. */
+/**
+ * Selects clusters again. It ignores names that the inventory no longer has, and may select
+ * nothing.
+ */
 export function stillSelected(
   inventory: DeclaredInventory,
   selection: Selection,

@@ -89,14 +89,20 @@ export class RolloutTable {
     return this.#tables.all(sql, rolloutId, cluster).map((row) => text(row, 'fleet'));
   }
 
-  /** The digest of the pinned configuration that the rollout has begun with; null if it has not. */
+  /**
+   * The digest of the pinned configuration that the rollout has begun with; null if the rollout has
+   * not begun.
+   */
   pinned({ fleet, rolloutId }: FleetRollout): string | null {
     const sql = 'SELECT snapshot FROM rollout WHERE fleet = ? AND rollout_id = ?';
     const row = this.#tables.one(sql, fleet, rolloutId);
     return row === null ? null : text(row, 'snapshot');
   }
 
-  /** Null if no schedule has started the rollout, or one before 0.17.0. */
+  /**
+   * Returns the schedule that has started the rollout. Null if no schedule has, or if the rollout
+   * was started before 0.17.0.
+   */
   schedule({ fleet, rolloutId }: FleetRollout): string | null {
     const sql = 'SELECT schedule FROM rollout WHERE fleet = ? AND rollout_id = ?';
     return textOrNull(this.#tables.one(sql, fleet, rolloutId) ?? {}, 'schedule');

@@ -70,7 +70,7 @@ export class OrderSigner {
     return { [name]: await this.#sign(decided) };
   }
 
-  /** Signs an order again with this key. It keeps its time, and so its expiry. */
+  /** Signs an order again with this key. The order keeps its time, and so its expiry. */
   again(order: RolloutOrder): Promise<string> {
     return this.#sign(order, order.atMs);
   }

@@ -28,7 +28,10 @@ import {
 
 export type { Row, Value };
 
-/** A change takes a millisecond, or a few more on a slow disk. */
+/**
+ * How long a change waits for another process. A change takes a millisecond, or a few more on a
+ * slow disk.
+ */
 const busyMs = 10_000;
 
 /** The `user_version` of a store that has moved. Every release refuses it. */
@@ -155,8 +158,8 @@ export class ControlTables implements VersionedDatabase {
   }
 
   /**
-   * Within a change, makes the store unusable. Its tables get other names, so that even a process
-   * of an earlier release that has it open can neither write nor accept a token.
+   * Within a change, makes the store unusable. The tables are renamed, so that even a process of an
+   * earlier release that has the store open can neither write nor accept a token.
    */
   markMoved(place: string): void {
     for (const table of Object.keys(tableKeys)) {

@@ -1,12 +1,13 @@
 /**
- * Converts the store of an earlier release, which that release then refuses. So a backup that it
- * can restore is saved first, and a command that only reads converts nothing (OPS-23).
+ * Converts the store of an earlier release, which that release then refuses. A backup that the
+ * earlier release can restore is therefore saved first, and a command that only reads converts
+ * nothing (OPS-23).
  *
  * Until a command writes, each of its queries begins with a WITH clause that stands in for the
  * tables and columns that the store lacks. That takes no lock that delays the running release. If
  * no backup can be saved, as on a full disk, a freeze, a hold or a revocation must still be stored.
- * The write then goes to the unconverted store, which gets only the tables that it lacks. Its own
- * release ignores those.
+ * The write then goes to the unconverted store, which gets only the tables that it lacks. The
+ * earlier release ignores those tables.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -18,13 +19,17 @@ import type { Row, StoreDatabase, Value, VersionedDatabase } from './store-datab
 import { giveToDirectoryOwner } from './store-files.ts';
 import { columnsOf, currentVersion, tableKeys, type Column } from './store-schema.ts';
 
-/** Does nothing to a store of this release. @throws `store.not-converted`, `store.unavailable` */
+/**
+ * Converts an earlier release's store, and does nothing to a store of this release.
+ * @throws `store.not-converted`, `store.unavailable`
+ */
 export function convertStore(database: VersionedDatabase, controlDir: string): void {
   if (database.version() === currentVersion) return;
   const time = new Date().toISOString().replaceAll(/[-:.]/g, '');
   const file = join(controlDir, `before-conversion-${time}-${randomUUID().slice(0, 8)}.jsonl`);
   try {
-    // Without the lock, which other processes would not wait for so long.
+    // Write the backup without the lock, because other processes would not wait that long for the
+    // lock.
     writeBackup(file, database);
     giveToDirectoryOwner(file);
     const isFirst = database.change(() => {
@@ -32,7 +37,8 @@ export function convertStore(database: VersionedDatabase, controlDir: string): v
       database.migrate();
       return isEarlier;
     });
-    // The other process has saved a backup too, and this one may show the converted store.
+    // The other process has saved a backup too, and this process's backup may show the converted
+    // store.
     if (!isFirst) rmSync(file);
   } catch (cause) {
     // The conversion may have been committed.
@@ -48,7 +54,10 @@ export function convertStore(database: VersionedDatabase, controlDir: string): v
   }
 }
 
-/** Ends a change of {@link UnconvertedStore} that has only read so far. */
+/**
+ * Thrown to end a change of {@link UnconvertedStore} that has only read so far, and now needs to
+ * write.
+ */
 const mustWrite = new Error('the work must write');
 
 /** The WITH clause that gives a query today's tables; empty if the database has them all. */
@@ -81,7 +90,7 @@ export class UnconvertedStore implements StoreDatabase {
   /** Of the present trial. */
   #standIns = '';
   #isConverted = false;
-  /** Why it was not converted. That is not tried again for each write. */
+  /** Why the store was not converted. The conversion is not tried again for each write. */
   #refusal: Error | null = null;
 
   constructor(database: VersionedDatabase, controlDir: string) {

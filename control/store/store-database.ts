@@ -10,9 +10,9 @@ export type Value = string | number | null;
 export type Row = Readonly<Record<string, unknown>>;
 
 export interface StoreDatabase {
-  /** Its path or URL, for messages. */
+  /** The database's path or URL, for messages. */
   readonly file: string;
-  /** Whether processes of other machines may have it open. */
+  /** Whether processes of other machines may have the database open. */
   readonly isShared: boolean;
   /**
    * Runs `work` as one durable change, exclusive of all other processes. If the connection is lost,
@@ -24,13 +24,16 @@ export interface StoreDatabase {
   all(sql: string, ...values: readonly Value[]): Row[];
   /** The only row, or null. */
   one(sql: string, ...values: readonly Value[]): Row | null;
-  /** Outside a change, it is a change of its own. @returns how many rows changed */
+  /**
+   * Runs a statement. Outside a change, the statement is a change of its own.
+   * @returns how many rows changed
+   */
   run(sql: string, ...values: readonly Value[]): number;
   /** Milliseconds since 1970, by a clock that all processes of the store share. */
   now(): number;
   /** The select list for all columns of a table, with texts that keep their NUL characters. */
   wholeRow(table: string): string;
-  /** False if it only answers reads, as a standby does. Absent if that cannot happen. */
+  /** False if the database only answers reads, as a standby does. Absent if that cannot happen. */
   isWritable?(): boolean;
   /** Makes durable what was read. */
   syncLog(): void;
@@ -39,13 +42,16 @@ export interface StoreDatabase {
 
 /** A database whose tables may be those of an earlier release. */
 export interface VersionedDatabase extends StoreDatabase {
-  /** The number of its migrations. @throws `store.moved`; `store.unusable` if it is newer */
+  /**
+   * The number of migrations that have been applied.
+   * @throws `store.moved`; `store.unusable` if the store is newer than this release
+   */
   version(): number;
-  /** Its columns, each as `table.column`. */
+  /** The database's columns, each as `table.column`. */
   columns(): string[];
-  /** Within a change, applies the migrations that it lacks. */
+  /** Within a change, applies the migrations that the database lacks. */
   migrate(): void;
-  /** Within a change, creates the tables that it lacks, and keeps its version. */
+  /** Within a change, creates the tables that the database lacks, without changing its version. */
   addTables(): void;
 }
 

@@ -1,4 +1,4 @@
-/** The tables of the control store, in SQLite's words and in PostgreSQL's. */
+/** The tables of the control store, in the SQL of SQLite and of PostgreSQL. */
 
 /**
  * Returns the SQL of the schema's migrations, with one entry per version, in order. An entry never
@@ -199,7 +199,7 @@ export function tablesOf(version: number): string[] {
 
 export interface Column {
   readonly name: string;
-  /** As both databases accept it in a cast. */
+  /** The column's type, under a name that both databases accept in a cast. */
   readonly type: 'TEXT' | 'BIGINT';
 }
 

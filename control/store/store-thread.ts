@@ -53,7 +53,10 @@ class StoreThread {
     }
   }
 
-  /** Every statement fails once the store has moved. */
+  /**
+   * Returns `store.moved` in place of the error if the store has moved, because every statement
+   * then fails.
+   */
   #causeOf(error: unknown): unknown {
     const database = this.#open?.database;
     if (error instanceof QuorumshiftError || !(database instanceof ControlTables)) return error;
@@ -99,7 +102,10 @@ class StoreThread {
   }
 }
 
-/** A process that may create the store is one that writes it, and converts it at once. */
+/**
+ * Gives a database the current tables. A process that may create the store also writes to it, and
+ * so converts it at once.
+ */
 function withCurrentTables(
   stored: VersionedDatabase,
   { controlDir, create = true }: StoreThreadData,
