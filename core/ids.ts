@@ -82,7 +82,8 @@ export function groupLeaseWorkflowId(cluster: string): string {
 
 /**
  * The generation of the workflow code. A release raises it if its code cannot replay the previous
- * release's histories. Each has its own task queues, so an earlier worker gets none of its work.
+ * release's histories. Each generation has its own task queues, so an earlier worker gets no work
+ * of a later generation.
  */
 const generation = 4;
 
@@ -145,7 +146,7 @@ export function controlPoller(
   return `${pid}@${hostname}${isStoreless ? storelessMark : ''} (${version})`;
 }
 
-/** In the identity of a control worker whose installation has no control store. */
+/** The mark in the identity of a control worker whose installation has no control store. */
 export const storelessMark = ' without a store';
 
 /** The release in a {@link controlPoller} identity; null for a worker from before `enroll`. */

@@ -8,9 +8,9 @@ export interface PhaseDefinition {
   /** Whether the step runs a hook, moves bulk data, or changes names and records only. */
   readonly kind: 'hook' | 'bulk' | 'change' | 'wait';
   /**
-   * The node's condition while the record names the phase. `stopping`: it may still serve, and the
-   * step stops it. `started`: it is not verified yet. `settled`: it is not in transition. A live
-   * migration stops no node, so only `settled` has a meaning there.
+   * The node's condition while the record names the phase. `stopping`: the node may still serve,
+   * and the step stops it. `started`: the node is not verified yet. `settled`: the node is not in
+   * transition. A live migration stops no node, so only `settled` has a meaning there.
    */
   readonly node: 'stopping' | 'down' | 'started' | 'settled';
   /** Where a rollback requested now begins; absent where it is refused or already in progress. */
@@ -19,7 +19,9 @@ export interface PhaseDefinition {
   readonly isCancellable?: true;
   /** The step may read a whole copy before it gives up the other one (CUT-7, CUT-11, CUT-17). */
   readonly readsFirst?: true;
-  /** The step is usually quick, and needs no decision, so it shares the previous one's activity. */
+  /**
+   * The step is usually quick, and needs no decision, so it shares the previous step's activity.
+   */
   readonly follows?: true;
 }
 

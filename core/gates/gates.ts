@@ -16,13 +16,16 @@ export interface GateSubject {
   readonly fleet: string | null;
   readonly cluster: string;
   readonly moment: GateMoment;
-  /** The member that is next, those that soak or are to be finalized, or all before a cluster. */
+  /**
+   * The members in question: the next member, the members that soak or are to be finalized, or all
+   * members before a cluster begins.
+   */
   readonly members: readonly { readonly member: string; readonly host: string }[];
 }
 
 export interface GateRequest extends GateSubject {
   readonly gate: string;
-  /** Stays the same until the gate has passed or failed. */
+  /** The question's id, which stays the same until the gate has passed or failed. */
   readonly id: string;
 }
 
@@ -30,7 +33,10 @@ export interface GateAnswer {
   readonly answer: (typeof gateVerdicts)[number];
   /** The value of a query that is closest to its threshold, or furthest beyond it. */
   readonly value: number | null;
-  /** Why it is no pass. It omits the value, so that it stays the same while a run waits. */
+  /**
+   * Why the gate has not passed. The text omits the value, so that it stays the same while a run
+   * waits.
+   */
   readonly reason: string;
 }
 
@@ -42,7 +48,7 @@ export interface GateRecord extends GateAnswer {
   readonly passes: number;
   readonly fails: number;
   readonly unknowns: number;
-  /** The fails since the last pass. */
+  /** How often the gate has failed since its last pass. */
   readonly failsInRow: number;
 }
 
@@ -71,7 +77,10 @@ export function namedGates(names: GateNames = {}): { gate: string; moment: GateM
   return all.filter(({ gate }, at) => all.findIndex((one) => one.gate === gate) === at);
 }
 
-/** The gates of several clusters as one run's: the newest answer of each, and the sums. */
+/**
+ * Combines the gates of several clusters into those of one run, with each gate's newest answer and
+ * summed counts.
+ */
 export function joinedGates(runs: readonly WithGates[]): WithGates {
   const joined = new Map<string, GateRecord>();
   for (const one of runs.flatMap(({ gates = [] }) => gates).toSorted((a, b) => a.atMs - b.atMs)) {

@@ -1,9 +1,12 @@
-/** What a step's error means for the way on, in a workflow and in `recover` alike. Pure. */
+/** What a step's error means for the next action, in a workflow and in `recover` alike. Pure. */
 import type { ErrorCode } from '../errors.ts';
 import type { Phase } from '../phases.ts';
 import { choicesIn, type Loss } from './losses.ts';
 
-/** The state, the record or the files' owner is in doubt, or an operator is at work. */
+/**
+ * The errors that forbid a start, because the state, the record or the files' owner is in doubt, or
+ * an operator is at work.
+ */
 const forbiddingStart: readonly (ErrorCode | null)[] = [
   'migration.no-copy',
   'replica.changed-by-hand',
@@ -15,7 +18,7 @@ const forbiddingStart: readonly (ErrorCode | null)[] = [
   'start.wrong-state',
 ];
 
-/** Whether `undoFailedStart` answers this error of a step that goes forward (AVAIL-3). */
+/** Whether `undoFailedStart` applies to this error of a forward step (AVAIL-3). */
 export function isFailedStart(phase: Phase | null, code: string | undefined): boolean {
   if (phase !== 'start' && phase !== 'probe') return false;
   // If only a dependent is down, the node serves, and a rollback would stop both again.

@@ -14,10 +14,13 @@ const pattern =
 
 const furthestOffsetMs = 14 * hourMs;
 
-/** A later year has five digits. */
+/** The latest time that a freeze may name. A later year would have five digits. */
 const lastMs = Date.UTC(10_000, 0, 1) - 1;
 
-/** A start in the past counts as now. @throws `freeze.invalid` */
+/**
+ * Parses a freeze's period. A start in the past counts as now.
+ * @throws `freeze.invalid`
+ */
 export function periodOf(
   { from, until, timeZone = 'UTC' }: WrittenPeriod,
   nowMs: number,
@@ -34,14 +37,20 @@ export function periodOf(
   return { fromMs: fromMs > nowMs ? fromMs : null, untilMs };
 }
 
-/** Whether its end is over. @throws `freeze.invalid` */
+/**
+ * Whether the period's end has passed.
+ * @throws `freeze.invalid`
+ */
 export function hasPassed({ until, timeZone = 'UTC' }: WrittenPeriod, nowMs: number): boolean {
   return (
     until !== undefined && isZoneName(timeZone) && momentOf(until, { timeZone, days: 1 }) <= nowMs
   );
 }
 
-/** A time as people write it, in ISO 8601. Any other text, also a date alone, stays as it is. */
+/**
+ * Converts a time as people write it to ISO 8601. Any other text, also a date alone, stays as it
+ * is.
+ */
 export function isoTimeOf(text: string, timeZone: string): string {
   if (pattern.exec(text)?.[2] === undefined) return text;
   try {
@@ -53,7 +62,7 @@ export function isoTimeOf(text: string, timeZone: string): string {
   }
 }
 
-/** @param given.days are added to a date without a time */
+/** @param given.days the number of days that are added to a date without a time */
 function momentOf(
   text: string,
   given: { readonly timeZone: string; readonly days: number },

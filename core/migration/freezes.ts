@@ -6,25 +6,33 @@ import { zonedText } from '../text/zoned-time.ts';
 
 export interface Freeze {
   readonly id: string;
-  /** A request with this name finds it while it is standing or coming. */
+  /** A request with this name finds the freeze while the freeze is standing or coming. */
   readonly name?: string;
   readonly by: string;
   readonly reason: string;
-  /** It covers everything if both `cluster` and `labels` are null. */
+  /** The freeze covers everything if both `cluster` and `labels` are null. */
   readonly cluster: string | null;
   readonly labels: Labels | null;
   readonly createdMs: number;
-  /** Null if it began when it was created, so that no other machine's clock can delay it. */
+  /**
+   * Null if the freeze began when it was created, so that no other machine's clock can delay it.
+   */
   readonly fromMs: number | null;
-  /** Exclusive. Null if it lasts until it is lifted. */
+  /** The exclusive end. Null if the freeze lasts until it is lifted. */
   readonly untilMs: number | null;
 }
 
 /** A freeze as a run sees it. */
 export interface RunFreeze extends Freeze {
-  /** The positions of a fleet's clusters that it covers. Absent if it covers the whole run. */
+  /**
+   * The positions of a fleet's clusters that the freeze covers. Absent if the freeze covers the
+   * whole run.
+   */
   readonly positions?: readonly number[];
-  /** Set if it stands for this many freezes, which would make the answer too long. */
+  /**
+   * Set if this entry summarizes that many freezes, because listing them would make the answer too
+   * long.
+   */
   readonly more?: number;
 }
 
@@ -40,7 +48,10 @@ export function withFreezes(freezes: readonly RunFreeze[] = []): WithFreezes {
   return { freezes: named.map(({ positions: _positions, ...freeze }) => freeze) };
 }
 
-/** Omits the freezes that begin when the run may start nothing anyway. */
+/**
+ * Omits the freezes that begin at or after the run's deadline, when the run may start nothing
+ * anyway.
+ */
 export function freezesBefore({ freezes = [] }: WithFreezes, deadlineMs: number): WithFreezes {
   return withFreezes(freezes.filter(({ fromMs }) => fromMs === null || fromMs < deadlineMs));
 }
@@ -61,7 +72,10 @@ export function freezesNear(
 /** A workflow may act on the store's answer for this long after it has asked. */
 export const freezesFreshMs = 15_000;
 
-/** That time, and the minute for which a permission to stop or cut over is valid. */
+/**
+ * How long a new freeze needs to take effect: `freezesFreshMs`, plus the minute for which a
+ * permission to stop or cut over is valid.
+ */
 export const freezeTakesEffectMs = freezesFreshMs + 60_000;
 
 export function isStanding({ fromMs, untilMs }: Freeze, atMs: number): boolean {
@@ -126,7 +140,10 @@ export function liftCommand({ id, more }: Pick<RunFreeze, 'id' | 'more'>): strin
   return more === undefined ? `quorumshift freeze lift ${id}` : 'quorumshift freeze list';
 }
 
-/** Marks a schedule's run that is due during one of its freezes; empty for any other. */
+/**
+ * Returns the note for a schedule's run that is due during one of the freezes; empty for any other
+ * run.
+ */
 export function frozenRunText(freezes: readonly Freeze[] = [], dueAt: string): string {
   const [freeze] = standingAt(freezes, Date.parse(dueAt));
   return freeze === undefined ? '' : ` (in freeze ${freeze.id})`;

@@ -22,9 +22,9 @@ export const heldActions = {
 export type HeldAction = keyof typeof heldActions;
 
 interface HoldRule {
-  /** Its column in the manual. */
+  /** The title of the hold's column in the manual. */
   readonly title: string;
-  /** The actions that wait. Every other one proceeds. */
+  /** The actions that wait. Every other action proceeds. */
   readonly delays: readonly HeldAction[];
   readonly why: string;
 }

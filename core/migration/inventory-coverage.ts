@@ -2,7 +2,7 @@
 import { hasLabels, type Labels } from '../roles.ts';
 import type { Freeze } from './freezes.ts';
 
-/** What a freeze depends on. */
+/** The parts of a declared cluster that decide whether a freeze covers it. */
 interface DeclaredCluster {
   readonly cluster: string;
   readonly labels: Labels;
@@ -72,8 +72,9 @@ export interface Unfrozen {
 }
 
 /**
- * A removed cluster counts too, unless everything is frozen. A run in progress keeps it without its
- * labels, and it may come back under another name.
+ * Finds the clusters that a change of the inventory takes out of a freeze. A removed cluster counts
+ * too, unless everything is frozen. A run in progress keeps such a cluster without its labels, and
+ * the cluster may come back under another name.
  */
 export function unfrozenBy(
   change: Record<'before' | 'after', readonly DeclaredCluster[]>,

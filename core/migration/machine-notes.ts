@@ -1,17 +1,20 @@
-/** What only a replica's machine knows of its migration, and how every status says it. Pure. */
+/**
+ * The facts about a migration that only the replica's machine knows, and their text in every
+ * status. Pure.
+ */
 import type { Authored } from '../decisions/decision.ts';
 
 /** A pause that was given on the machine, and is lifted only there (OPS-19). */
 export interface LocalPause extends Authored {
-  /** The command that lifts it. */
+  /** The command that lifts the pause. */
   readonly command: string;
 }
 
 /** The last attempt of a rescue, if it has failed (AVAIL-6). */
 export interface FailedRescue {
-  /** It never quotes the output of a hook. */
+  /** Why the rescue has failed. The text never quotes the output of a hook. */
   readonly reason: string;
-  /** If not, the node stays down until an operator acts. */
+  /** Whether the rescue will be tried again. If not, the node stays down until an operator acts. */
   readonly isRepeated: boolean;
 }
 
@@ -23,7 +26,7 @@ export interface MachineNotes {
 /** The code of the refused step, and of the wait that follows. */
 export const pausedLocally = 'replica.paused-locally';
 
-/** Null if there are none. */
+/** Picks the notes from an object. Null if it has none. */
 export function notesIn({ localPause, failedRescue }: MachineNotes = {}): MachineNotes | null {
   if (localPause === undefined && failedRescue === undefined) return null;
   return { ...(localPause && { localPause }), ...(failedRescue && { failedRescue }) };

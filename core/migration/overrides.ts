@@ -1,10 +1,10 @@
 /**
- * The refusals that an operator may override by name, and how workflows carry that to the agents
- * (SITE-1). Pure. Only agents judge a site, so an override changes no replay.
+ * The refusals that an operator may override by name, and how workflows carry the overrides to the
+ * agents (SITE-1). Pure. Only agents judge a site, so an override changes no replay.
  */
 import { defaultSafeguards, type WithSafeguards } from './safeguards.ts';
 
-/** These hold until their migration or rollout ends, and may stand in a policy. */
+/** The overrides that last until their migration or rollout ends, and that a policy may contain. */
 export const standingNames = [
   'dependent-units',
   'unstartable-units',
@@ -30,7 +30,10 @@ export const standingNames = [
   'unknown-freezes',
 ] as const;
 
-/** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */
+/**
+ * The overrides for a single use. Each applies to one situation that the operator has seen, and is
+ * then used up (OPS-10).
+ */
 const singleUseNames = ['unhealthy-node', 'reverted-machine'] as const;
 
 export const overrideNames = [...standingNames, ...singleUseNames] as const;
@@ -45,7 +48,7 @@ export function isStanding(name: Override): name is StandingOverride {
 
 /**
  * Returns whether an override must be given explicitly. Nothing implies such an override, and it is
- * signed where orders are (OPS-10).
+ * signed wherever orders are signed (OPS-10).
  */
 export function isExplicit(name: Override): boolean {
   return name === 'trim-source' || !isStanding(name);
@@ -71,7 +74,7 @@ export interface WithSiteTerms {
   readonly site?: SiteTerms;
 }
 
-/** The terms of whatever this release begins. */
+/** The terms of every run that this release begins. */
 export const strictTerms: SiteTerms = {
   allow: [],
   budgetsSpace: true,
@@ -80,7 +83,7 @@ export const strictTerms: SiteTerms = {
 
 export const warningTerms: SiteTerms = { allow: [], warnsOnly: true };
 
-/** Adds overrides to the terms that are kept. Those for a single use are dropped. */
+/** Adds overrides to the terms that are kept. Single-use overrides are dropped. */
 export function addOverrides(
   { site = warningTerms }: WithSiteTerms,
   more: readonly Override[] = [],
@@ -95,7 +98,7 @@ export function standingTerms(kept: WithSiteTerms): SiteTerms & { allow: Standin
   return { ...terms, allow: terms.allow.filter(isStanding) };
 }
 
-/** The terms of one request, with that override if it was given. */
+/** The terms of one request, with the named override added if `isGiven`. */
 export function addOverrideOnce(kept: WithSiteTerms, name: Override, isGiven: boolean): SiteTerms {
   const terms = addOverrides(kept);
   return isGiven ? { ...terms, allow: [...terms.allow, name] } : terms;
@@ -109,7 +112,9 @@ export function isAllowed({ allow, warnsOnly }: SiteTerms, name: Override): bool
   return (warnsOnly === true && !isExplicit(name)) || allow.includes(name);
 }
 
-/** Ends the remedy of a refusal. `migrate`, `start` and each `resume` have the option. */
+/**
+ * The closing words of a refusal's remedy. `migrate`, `start` and each `resume` have the option.
+ */
 export function overrideText(name: Override): string {
   return `or accept it with "--allow ${name}"`;
 }

@@ -1,7 +1,8 @@
 /**
- * What a run does by itself to keep its node and its group serving. These are fixed when the run
- * begins, and travel with its terms (overrides.ts). They are part of no input, so no digest and no
- * binding record depends on them. In a rollout, the policy's settings of the same names come first.
+ * Safeguards are what a run does by itself to keep its node and its group serving. They are fixed
+ * when the run begins, and travel with its terms (overrides.ts). They are part of no input, so no
+ * digest and no binding record depends on them. In a rollout, the policy's settings of the same
+ * names take precedence.
  */
 export interface Safeguards {
   /** The agent starts a stopped node whose workflow is silent (AVAIL-6). */
@@ -29,7 +30,10 @@ export function safeguardsOf({ safeguards = noSafeguards }: WithSafeguards): Saf
   return safeguards;
 }
 
-/** The terms with the safeguards that the run began with, and with those that a start names. */
+/**
+ * Returns the terms with the safeguards that the run began with, overridden by the safeguards that
+ * a start names.
+ */
 export function withSafeguards<Terms extends WithSafeguards>(
   { safeguards: _replaced, ...terms }: Terms,
   begun: WithSafeguards,

@@ -12,13 +12,19 @@ const unseen: Readonly<Record<Sighting, string | null>> = {
   member: null,
 };
 
-/** Null if the agent has seen everything, or is of a release that does not look. */
+/**
+ * Describes what the agent has not seen. Null if the agent has seen everything, or is of a release
+ * that does not check.
+ */
 export function unseenText(seen: Sighting | undefined): string | null {
   const text = seen === undefined ? null : unseen[seen];
   return text === null ? null : `${uncheckedPrefix}${text}`;
 }
 
-/** Undefined unless a probe has looked at the node since it was last stopped. */
+/**
+ * Returns what the last probe has seen. Undefined unless a probe has examined the node since the
+ * node was last stopped.
+ */
 export function lastSighting(
   results: readonly Parameters<typeof factsOf>[0][],
 ): Sighting | undefined {

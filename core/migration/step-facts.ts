@@ -39,7 +39,7 @@ interface Comparison extends Range {
 }
 
 interface Validation extends Comparison {
-  /** When it had read the whole source, if that came last. */
+  /** When the step finished reading the source, if the source was read last. */
   sourceReadMs: number;
   /** The size and time of each `vault.db` when it was read, and the old one's last transaction. */
   oldVaultDb: string;
@@ -63,17 +63,20 @@ interface Cutover {
 }
 
 interface PlacedVaultDb {
-  /** Which `vault.db` has the path. */
+  /** Which `vault.db` is at the path. */
   vaultDb: 'old' | 'new';
-  /** Only of a compacted file. */
+  /** Present only for a compacted file. */
   vaultDbInode: string;
   vaultDbBytes: number;
 }
 
 interface Saving {
-  /** The size of the old files less that of the new ones. */
+  /** The size of the old files minus the size of the new files. */
   savedBytes: number;
-  /** The disk space of each at the cutover, with `vault.db` if it was compacted. */
+  /**
+   * The disk space of the old and of the new files at the cutover, with `vault.db` if it was
+   * compacted.
+   */
   bytesBefore: number;
   bytesAfter: number;
 }
@@ -85,8 +88,9 @@ interface Trim {
 }
 
 /**
- * How much the agent has seen of a started node (SITE-18). `node`: it serves, on storage that the
- * agent cannot see. `copy`: it has the copy open. `member`: it also has the identity that it had.
+ * How much the agent has seen of a started node (SITE-18). `node`: the node serves, on storage that
+ * the agent cannot see. `copy`: the node has the copy open. `member`: the node also has its former
+ * identity.
  */
 export type Sighting = 'nothing' | 'node' | 'copy' | 'member';
 
@@ -97,24 +101,28 @@ interface Seen {
 interface Room {
   /** Free space and the source's free pages, from which the soak's low mark follows (SPACE-6). */
   roomBytes: number;
-  /** Why the disk is low; null if it is only near that, and absent otherwise. */
+  /** Why the disk is low; null if the disk is only nearly low, and absent otherwise. */
   lowSpace: string | null;
   mayTrim: boolean;
 }
 
 /**
- * The facts of each phase. A phase is listed if code reads its facts. Those of the others are only
- * for people.
+ * The facts of each phase. A phase is listed if code reads its facts. The facts of the other phases
+ * are only for people.
  */
 interface FactsByPhase {
   stop: {
-    /** The checks of its site could have refused it, so they may refuse later steps too. */
+    /** The site's checks could have refused this stop, so they may refuse later steps too. */
     siteChecked: true;
-    /** Its adapter answered before the stop and not after it, so it speaks for this very node. */
+    /**
+     * The adapter answered before the stop and not after it, so the adapter reaches this very node.
+     */
     fellSilent: true;
-    /** The agent's reading of its unit agreed with the running server, and so can be trusted. */
+    /**
+     * The agent's reading of the node's unit agreed with the running server, and so can be trusted.
+     */
     isForeseen: true;
-    /** As the node reported them before the stop. */
+    /** The node's id and commit index, as the node reported them before the stop. */
     raftId: string;
     commitIndex: string;
   };
@@ -122,7 +130,7 @@ interface FactsByPhase {
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number } & Trim;
   validate: Validation;
-  /** How long its read took, which does not count as a wait. */
+  /** `readingMs` is how long the step's read took, which does not count as a wait. */
   'digest-again': { digest: string | null; readingMs: number };
   /** Only a live cutover has sizes. */
   swap: Cutover & Saving;
@@ -131,8 +139,9 @@ interface FactsByPhase {
   probe: Room & Seen;
   'probe-back': Seen;
   /**
-   * `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. Its
-   * sizes are those of the cutover, unless the compacted `vault.db` has been replaced.
+   * `source` is `deleted`, `not found`, or the path where the source is kept. Earlier agents did
+   * not check the survivor. The sizes are those of the cutover, unless the compacted `vault.db` has
+   * been replaced.
    */
   finalize: { source: string; survivor: 'good' | 'doubtful' } & Saving;
   /** Where the target is parked. Null if the target's disk could not be written. */
@@ -149,7 +158,7 @@ interface FactsByPhase {
     sourceTag: string;
   };
   'rollback-swap': Cutover;
-  /** The target's tag, under the name of what became of it. */
+  /** The target's tag, in the field that names what became of the target. */
   discard: { parked: string; discarded: string; kept: string };
 }
 
@@ -186,7 +195,10 @@ export function factsOf<P extends Phase>(result: StoredResult, ...of: P[]): Step
   return isMeant ? result.info : null;
 }
 
-/** If not, a rollback passes its phases beside a node that may still serve. */
+/**
+ * Whether the `stop` step has a result. If not, the node may still serve in every phase of a
+ * rollback.
+ */
 export function hasStoppedNode(results: readonly StoredResult[]): boolean {
   return results.some((result) => factsOf(result, 'stop') !== null);
 }

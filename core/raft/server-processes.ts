@@ -1,11 +1,17 @@
 /** The part of a program's description (programs.ts) that tells how its process was set up. */
 import type { ProgramName } from './programs.ts';
 
-/** By path in the configuration (`ports/http`), flag (`-client`) or environment variable. */
+/**
+ * A server's settings, by path in the configuration (`ports/http`), flag (`-client`) or environment
+ * variable.
+ */
 type Settings = ReadonlyMap<string, string>;
 
 export interface Listener {
-  /** As configured, so it may be empty, a wildcard, a template, or several with `unix://` paths. */
+  /**
+   * The host as configured, so it may be empty, a wildcard, a template, or a list that includes
+   * `unix://` paths.
+   */
   readonly host: string;
   readonly port: number;
   readonly tls?: { readonly caFile: string; readonly certFile: string };
@@ -16,9 +22,15 @@ interface ServerProcess {
   /** The first argument of a server. */
   readonly subcommand: string;
   readonly configFlags: readonly string[];
-  /** Where its API may be. `blocks` has the same settings, apart for each block. */
+  /**
+   * Returns where the server's API may listen. `blocks` has the same settings, separately for each
+   * block.
+   */
   readonly listeners: (settings: Settings, blocks: readonly Settings[]) => Listener[];
-  /** Where its Raft id is, if its API does not tell. The file is relative to the Raft directory. */
+  /**
+   * Where to find the server's Raft id if its API does not report the id. The file is relative to
+   * the Raft directory.
+   */
   readonly ownId?: { readonly settings: readonly string[]; readonly file: string };
 }
 

@@ -21,8 +21,9 @@ export interface OwnSight {
 export interface StopQuestion extends Candidate {
   readonly isRollback: boolean;
   /**
-   * The group's lock keeps other migrations out, so the records of other members need not. Two
-   * members in transition would otherwise wait for each other.
+   * Whether the migration holds the group's lock. The lock keeps other migrations out, so the
+   * records of other members need not block the stop. Two members in transition would otherwise
+   * wait for each other.
    */
   readonly isLocked?: boolean;
   /** The operator accepts that a group that has lost members counts as a small one (SITE-5). */
@@ -32,13 +33,16 @@ export interface StopQuestion extends Candidate {
 }
 
 export interface StopVerdict {
-  /** Empty if it may be stopped. */
+  /** Empty if the member may be stopped. */
   readonly refusals: readonly Refusal[];
-  /** Its own agent has confirmed that it does not vote, so a stop takes nothing from the group. */
+  /**
+   * The member's own agent has confirmed that the member does not vote, so a stop takes nothing
+   * from the group.
+   */
   readonly isAbsent: boolean;
-  /** What the operator should know although it may be stopped. */
+  /** What the operator should know although the member may be stopped. */
   readonly warning: string | null;
-  /** It is one of two voters, so no wait ends the refusal. */
+  /** The member is one of two voters, so waiting does not end the refusal. */
   readonly needsSmallGroup?: true;
 }
 
@@ -59,7 +63,10 @@ export function isSmall({ members, voters }: GroupHealth): boolean {
   return voters !== undefined && (members.length <= 2 || voters === 1 || voters === 2);
 }
 
-/** The members may be only a part of the group, so the voters count as the member reports them. */
+/**
+ * Judges a stop in a small rollout. Its members may be only a part of the group, so the voters are
+ * counted as the member reports them.
+ */
 function inSmallRollout(group: GroupHealth, question: StopQuestion): StopVerdict {
   const own = group.members.find(({ member }) => member === question.member);
   if (own === undefined)
@@ -97,7 +104,10 @@ function inSmallRollout(group: GroupHealth, question: StopQuestion): StopVerdict
   };
 }
 
-/** Those without an adapter cannot tell, and have passed their probes. */
+/**
+ * Returns a refusal for each member that does not serve. A member without an adapter cannot report
+ * that, and counts as serving because it has passed its probes.
+ */
 export function notServing(members: GroupHealth['members']): Refusal[] {
   return members.flatMap((seen) => {
     const reason = seen.hasAdapter === false ? null : whyNotServing(seen);
@@ -118,7 +128,7 @@ function againstRollback(given: GroupHealth, question: StopQuestion): readonly R
   const group = { ...given, members };
   const isBlocking = ({ kind, member }: Refusal) =>
     kind === 'no-quorum' || kind === 'at-risk' || (kind === 'no-leader' && member === null);
-  // Its own answer is needed only if it is the leader.
+  // The member's own answer is needed only if the member is the leader.
   const without = { ...group, assumesStop: true };
   const ofOthers = refusalsOf(without, { ...question, staysUp: false, isUnderWay: true });
   const ofAll = refusalsOf(group, { ...question, isUnderWay: false });
@@ -193,7 +203,10 @@ export function groupSize(raft: RaftView): number {
   return raft.members.filter(({ voter }) => voter || hasTrait(raft, 'removesStopped')).length;
 }
 
-/** Null unless the group is too small to spare a voter only because it has lost members. */
+/**
+ * Describes a shrunken group. Null unless the group is too small to spare a voter only because it
+ * has lost members.
+ */
 export function shrunkenText(raft: RaftView): string | null {
   const [size, expected = 0] = [groupSize(raft), raft.expectedVoters];
   if (size > 2 || expected <= size) return null;

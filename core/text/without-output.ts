@@ -1,6 +1,9 @@
 /** Keeps what an operator's command has printed out of notifications (OPS-18). Pure. */
 
-/** The failure of a command whose output is shown (OPS-7). That runs to the end of the reason. */
+/**
+ * Matches the failure of a command whose output is shown (OPS-7). The output runs to the end of the
+ * reason.
+ */
 const output =
   /(: (?:exit code \d+|ended by SIG\w+|it ran longer than \d+ ms and was killed)): [^]*/;
 

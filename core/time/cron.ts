@@ -13,7 +13,7 @@ interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** The first stands for `min`. */
+  /** The names of the field's values. The first name stands for `min`. */
   readonly names: readonly string[];
 }
 
@@ -54,9 +54,9 @@ export interface Cron {
   readonly forServer: readonly string[];
   /** The numbers that each of the five fields allows. */
   readonly values?: readonly ReadonlySet<number>[];
-  /** Whether it runs every hour, so that a clock change skips no run. */
+  /** Whether the expression runs every hour, so that a clock change skips no run. */
   readonly isHourly: boolean;
-  /** Whether it runs in the minute that a clock shows; local time as if it were UTC. */
+  /** Whether the expression runs in this minute of local time, which is given as if it were UTC. */
   readonly runsAt: (localMs: number) => boolean;
 }
 
@@ -101,7 +101,7 @@ export function serverDifference(expression: string): string | null {
     : 'runs only on days that match both day fields; cron runs on those that match either';
 }
 
-/** In a leap year. */
+/** The number of days that the month has in a leap year. */
 function daysIn(month: number): number {
   return new Date(Date.UTC(2000, month, 0)).getUTCDate();
 }

@@ -26,7 +26,10 @@ class TimeZone {
     });
   }
 
-  /** In the usual capitals. For a link, such as Asia/Kolkata, it may be another name. */
+  /**
+   * The zone's name in its usual capitalization. For an alias, such as Asia/Kolkata, the result may
+   * be another name.
+   */
   get name(): string {
     return this.#format.resolvedOptions().timeZone;
   }
@@ -66,7 +69,7 @@ class TimeZone {
 
 const zones = new Map<string, TimeZone>();
 
-/** Cached, because creating a zone takes a millisecond. */
+/** Returns the zone of this name. Zones are cached, because creating a zone takes a millisecond. */
 export function zoneOf(name: string): TimeZone {
   let zone = zones.get(name);
   if (zone === undefined) {
@@ -86,8 +89,8 @@ export function isKnownZone(name: string): boolean {
 }
 
 /**
- * What `Intl` accepts beyond the IANA database: offsets, and ICU's abbreviations, which mislead.
- * Its `BST` is Dhaka, and its `AST` Alaska.
+ * The names that `Intl` accepts beyond the IANA database: offsets, and ICU's abbreviations, which
+ * mislead. ICU's `BST` is Dhaka, and its `AST` is Alaska.
  */
 const foreignNames =
   /^([^a-z]|SystemV\/|((A[CEGRS]|B[ES]|C[ANST]|E[AC]|I[ES]|JS|MI|N[ES]|P[LNRS]|SS|VS)T)$)/i;
@@ -102,7 +105,7 @@ const wrongCapitals = /(?:^|[/_])(?!of_|es_)[a-z]|[A-Z]{4}.*\/|\/.*[A-Z]{4}/;
 
 /**
  * `Intl` ignores capitals, but the Temporal server does not.
- * @returns a name to write instead of this known zone's; null if its capitals are right
+ * @returns the correctly capitalized name of this known zone; null if the given name is correct
  */
 export function betterSpelling(given: string): string | null {
   const { name } = zoneOf(given);
