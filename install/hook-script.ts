@@ -107,7 +107,10 @@ esac
 `;
 }
 
-/** Defines `check_setting` and `write_setting FAMILY`. Agents look for the latter, and `config`. */
+/**
+ * Defines `check_setting` and `write_setting FAMILY`. Agents look for `write_setting` and the
+ * variable `config`.
+ */
 export function settingFunctions(
   setting: StoreSetting,
   serverConfig: string,
