@@ -1,4 +1,4 @@
-/** What `migrate` keeps on a machine, and the calls between the two. */
+/** What `migrate` keeps on a machine, and the calls between the command and the machine. */
 import { z } from 'zod';
 
 import type { UnsealKeys } from '../activities/members/adapters/vault-seal.ts';
@@ -21,7 +21,10 @@ import type { FullDiskCalls } from './full-disk.ts';
 /** Both commands upload to `home` and take its lock, so they exclude each other. */
 export type Purpose = 'migrate' | 'enroll';
 
-/** Only root can enter it. It is not below /var, which hardened machines mount with `noexec`. */
+/**
+ * The command's directory on a machine, which only root can enter. It is not below /var, which
+ * hardened machines mount with `noexec`.
+ */
 export const home = migrateHome;
 export const agentConfigFile = `${home}/agent.json`;
 export const jobFile = `${home}/job.json`;
@@ -30,7 +33,7 @@ export const sessionSocket = `${home}/session.sock`;
 export const agentUnit = 'quorumshift-migrate.service';
 
 /**
- * A confirmed migration. Every machine has a copy, from which the command continues. It has no
+ * A confirmed migration. Every machine has a copy, from which the command continues. A job has no
  * hooks, so that one machine cannot have its commands run on another.
  */
 export const jobSchema = z.object({
@@ -44,7 +47,7 @@ export const jobSchema = z.object({
   /** The directory, in the operator's state directory, with the keys and Temporal's database. */
   runId: z.string().regex(/^[0-9a-f]{12}$/),
   isRollingBack: z.boolean(),
-  /** It began with `--gate`, whose command each later run must be given again. */
+  /** The job began with `--gate`, whose command each later run must be given again. */
   hasGate: z.boolean().exactOptional(),
   /** The members of `--skip`. */
   skipped: z.array(nameSchema).exactOptional(),
@@ -65,7 +68,7 @@ export type Job = z.infer<typeof jobSchema>;
 
 export const secretNames = ['tokenFile', 'caFile', 'certFile', 'keyFile'] as const;
 
-/** The contents of these files. */
+/** The contents of the files in `secretNames`. */
 export type Secrets = Partial<Record<(typeof secretNames)[number], string>>;
 
 export const overrideNames = ['url', 'serverName', 'unit', 'raftDir', 'serverConfig'] as const;
@@ -76,7 +79,7 @@ export type { NewFile };
 
 export interface Question extends Overrides {
   readonly program: ProgramName;
-  /** The CA comes from an option, so no other is tried. */
+  /** The CA comes from an option, so no other CA is tried. */
   readonly isCaBinding?: boolean;
   /** The server name of the operator's shell. */
   readonly usualName?: string;
@@ -89,7 +92,7 @@ export interface Discovered {
   readonly unit: string;
   readonly serverConfig: string;
   readonly configFlags: ConfigFlags;
-  /** Null unless it runs on WAL, and its configuration on disk no longer selects that. */
+  /** Null unless the server runs on WAL, and its configuration on disk no longer selects WAL. */
   readonly settingProblem: string | null;
   readonly raftDir: string;
   readonly from: LogStore;
@@ -102,20 +105,20 @@ export interface Discovered {
 export interface Condition {
   /** `denied`: a credential is refused. `unknown`: there is no adapter to ask with. */
   readonly kind: 'up' | 'sealed' | 'down' | 'denied' | 'silent' | 'unknown';
-  /** For how long this session has seen it so. */
+  /** How long this session has seen the server in this condition. */
   readonly forMs: number;
   readonly role: RaftRole | null;
   readonly hasLeader: boolean;
-  /** 0 if it has never told. */
+  /** The number of voters; 0 if the server has never reported it. */
   readonly voters: number;
-  /** While it waits to be unsealed by hand. */
+  /** Present while the server waits to be unsealed by hand. */
   readonly keys?: UnsealKeys;
-  /** While it is sealed: the executable that unseals it. */
+  /** While the server is sealed, the executable that unseals it. */
   readonly command?: string;
   readonly problem: string | null;
 }
 
-/** By the machine's clock. */
+/** A period by the machine's clock. */
 export interface Period {
   readonly sinceMs: number;
   readonly untilMs: number;
@@ -123,7 +126,9 @@ export interface Period {
 
 export interface OutputQuestion {
   readonly replica: ReplicaName;
-  /** Of the unit's log; null for the output of the program's validator. */
+  /**
+   * The period of the unit's log to return; null to request the output of the program's validator.
+   */
   readonly period: Period | null;
   /** Asks for the output of this failed hook, check or adapter command instead. */
   readonly command?: string;
@@ -134,8 +139,8 @@ export interface KeptCopy {
   readonly path: string;
   readonly bytes: number;
   /**
-   * Why it must stay. `ahead`: its log is not known to end within the server's. `no-log`: it has
-   * lost its log. `other-files`: it has `otherFile`, which the server lacks (CUT-23).
+   * Why the copy must stay. `ahead`: its log is not known to end within the server's. `no-log`: it
+   * has lost its log. `other-files`: it has `otherFile`, which the server lacks (CUT-23).
    * `unsound`: the server may not start on its own storage, for the reason in `doubt`. `in-use`: it
    * has a file of the server's.
    */
@@ -146,7 +151,7 @@ export interface KeptCopy {
 
 export interface DiskUse {
   readonly member: string;
-  /** Its storage, its `vault.db` and the kept copies, as `du` counts them. */
+  /** The size of the member's storage, its `vault.db` and the kept copies, as `du` counts them. */
   readonly bytesOnDisk: number;
   readonly keptCopies: readonly KeptCopy[];
 }
@@ -158,23 +163,26 @@ export interface MemberRecord {
   readonly migrationId: string | null;
   /** `untouched`, `open`, or the result of that migration. */
   readonly state: string;
-  /** The agent has rolled it back by itself. */
+  /** The agent has rolled the migration back by itself. */
   readonly isRescued: boolean;
-  /** How many of its migrations the agent has rolled back. */
+  /** How many of the member's migrations the agent has rolled back. */
   readonly rescues: number;
   /** Null unless the migration is open. */
   readonly phase: Phase | null;
   readonly isRollingBack: boolean;
   readonly condition: Condition;
-  /** The last start that no probe has confirmed. It lasts until `atMs` unless it was given up. */
+  /**
+   * The last start that no probe has confirmed. The period lasts until `atMs` unless the start was
+   * given up.
+   */
   readonly unprovenStart: Period | null;
-  /** For how long it has been in the present step, with all attempts. Absent in the soak. */
+  /** How long the migration has been in the present step, with all attempts. Absent in the soak. */
   readonly stepMs?: number;
   /** The state of the server's unit, once the step of a hook has lasted long. */
   readonly unit?: string;
   readonly atMs: number;
   readonly storage: string;
-  /** As `du` counts them, now. */
+  /** The present size in bytes, as `du` counts it. */
   readonly bytes: number;
   /** At the cutover; null before it, and after a rollback. */
   readonly sizes: {
@@ -186,14 +194,17 @@ export interface MemberRecord {
   /** Besides the downtime (machine/outages.ts). */
   readonly sealedMs: number;
   readonly downMs: number;
-  /** Of the steps of that migration. */
+  /** The warnings of the newest migration's steps. */
   readonly warnings: readonly string[];
   readonly proof: string | null;
   readonly kept: readonly string[];
 }
 
 export interface MachineCalls extends EnrollmentCalls, FullDiskCalls {
-  /** Takes the machine for this connection. It precedes every other call. @returns its job */
+  /**
+   * Takes the machine for this connection. This call precedes every other call.
+   * @returns the machine's job
+   */
   claim(operator: string): Promise<unknown>;
   keepSecrets(secrets: Secrets): Promise<void>;
   acceptsSecrets(secrets: Secrets): Promise<boolean>;
@@ -205,14 +216,16 @@ export interface MachineCalls extends EnrollmentCalls, FullDiskCalls {
   admitAgent(namespace: string): Promise<void>;
   keepJob(job: Job): Promise<void>;
   records(rollout: ClusterRollout): Promise<MemberRecord[]>;
-  /** It opens the storage, so call it only while no step runs. */
+  /** Measures the disk use. The call opens the storage, so call it only while no step runs. */
   diskUse(rollout: ClusterRollout): Promise<DiskUse[]>;
   serverOutput(question: OutputQuestion): Promise<string[]>;
-  /** Why its member's finalize would be refused now (SITE-7). */
+  /** Why the finalize of this machine's member would be refused now (SITE-7). */
   finalizeObstacles(): Promise<string[]>;
-  /** What would be an obstacle, but was allowed or is only warned of. */
+  /** The findings that would block a finalize, but were allowed or are only warnings. */
   finalizeWarnings(): Promise<string[]>;
-  /** Removes everything but the records. It is refused while the job has an open migration. */
+  /**
+   * Removes everything but the records. The call is refused while the job has an open migration.
+   */
   uninstall(): Promise<void>;
 }
 
@@ -230,7 +243,7 @@ export const agentMethods = [
 
 export interface TemporalCall {
   readonly method: string;
-  /** Protobuf in base64, like the answer. */
+  /** The request as Protobuf in base64. The answer has the same encoding. */
   readonly body: string;
   readonly timeoutMs: number;
 }

@@ -1,4 +1,7 @@
-/** What `enroll` keeps on a machine besides the files of `setup`, and the calls between the two. */
+/**
+ * What `enroll` keeps on a machine besides the files of `setup`, and the calls between the command
+ * and the machine.
+ */
 import { z } from 'zod';
 
 import { launcher, programDirectory } from '../core/installed-paths.ts';
@@ -13,10 +16,13 @@ export { launcher, programDirectory };
 
 export const commandPath = '/usr/local/bin/quorumshift';
 
-/** For the certificates that `temporal.env` names. */
+/** The directory for the certificates that `temporal.env` names. */
 export const temporalDirectory = '/etc/quorumshift/temporal';
 
-/** Has a directory for each cluster, with its hooks, credentials and receipt. */
+/**
+ * The directory that has a subdirectory for each cluster, with the cluster's hooks, credentials and
+ * receipt.
+ */
 export const clustersDirectory = '/etc/quorumshift/clusters';
 
 export const clusterDirectory = (cluster: string): string => `${clustersDirectory}/${cluster}`;
@@ -39,14 +45,14 @@ export const receiptSchema = z.object({
   format: z.literal('quorumshift-enrollment/1'),
   /** The SSH host of each machine, so that a removal needs no running server. */
   addresses: z.record(z.string(), z.string()),
-  /** This machine's among them. */
+  /** This machine's name in `addresses`. */
   name: z.string(),
   /** The options that corrected the discovery. */
   overrides: z.record(z.string(), z.string()),
-  /** Of the cluster's servers on this machine. */
+  /** The units of the cluster's servers on this machine. */
   units: z.array(z.string()),
   roots: z.array(z.string()),
-  /** Its other settings in `agent.json`. */
+  /** The cluster's other settings in `agent.json`. */
   settings: z.record(z.string(), z.unknown()),
   /** The entries of members that the agent was configured for already, which a removal restores. */
   handWritten: z.record(z.string(), z.unknown()),
@@ -60,13 +66,13 @@ export interface Service {
   readonly user: string;
   readonly isActive: boolean;
   readonly isEnabled: boolean;
-  /** It runs the launcher. */
+  /** Whether the service runs the launcher. */
   readonly isOurs: boolean;
 }
 
 export interface KnownReplica {
   readonly replica: ReplicaName;
-  /** Of its primary. */
+  /** The URIs of the replica's primary. */
   readonly uris: InstanceUris;
   /** Null unless a migration is open. */
   readonly phase: string | null;
@@ -77,16 +83,18 @@ export interface KnownReplica {
 }
 
 /**
- * Whether a migration keeps its agent from being restarted (ENROLL-2). A live one waits for the
- * upgrade of an agent that is too old (OPS-24), so it must not prevent that upgrade.
- * @param version the agent's
+ * Whether a migration keeps the replica's agent from being restarted (ENROLL-2). A live migration
+ * waits for the upgrade of an agent that is too old (OPS-24), so it must not prevent that upgrade.
+ * @param version the agent's release
  */
 export function holdsAgent({ phase, isMirroring }: KnownReplica, version: string | null): boolean {
   if (phase === null || phase === 'soak') return false;
   return !(isMirroring && version !== null && isOlder(version, previousRelease));
 }
 
-/** What a machine has of Quorumshift. Null means that it lacks that part. */
+/**
+ * The parts of Quorumshift that a machine has. A null field means that the machine lacks that part.
+ */
 export interface Survey {
   readonly hostname: string;
   /** The texts of all files that `enroll` may change, but no secret (concealed-files.ts). */
@@ -99,17 +107,17 @@ export interface Survey {
   readonly receipts: readonly (Receipt & { readonly cluster: string })[];
   readonly agent: Service | null;
   readonly agentId: string | null;
-  /** `isEmpty` is false if it does not answer. */
+  /** `isEmpty` is false if the storage host does not answer. */
   readonly storageHost: (Service & { readonly isEmpty: boolean }) | null;
   /** The launcher's release. */
   readonly version: string | null;
-  /** Its public key. */
+  /** The machine's public key. */
   readonly key: string | null;
   readonly trusted: readonly TrustedKey[];
   readonly records: readonly KnownReplica[];
-  /** Why its agent must not stop now. */
+  /** Why the machine's agent must not stop now. */
   readonly busy: string | null;
-  /** In a version that reads rules in JavaScript. */
+  /** Whether the machine has a version of polkit that reads rules in JavaScript. */
   readonly hasPolkit: boolean;
 }
 
@@ -122,23 +130,23 @@ export interface StorageQuestion {
 
 export interface StorageOwner {
   readonly user: string;
-  /** Null unless that user is root. */
+  /** Why the agent needs root. Null unless `user` is root. */
   readonly whyRoot: string | null;
-  /** It can replace the server's configuration. */
+  /** Whether `user` can replace the server's configuration. */
   readonly mayConfigure: boolean;
 }
 
 /** An agent's connection to Temporal. */
 export interface TemporalSettings {
   readonly variables: Readonly<Record<string, string>>;
-  /** Those that the variables name, unless the machine has them already. */
+  /** The files that the variables name, unless the machine already has them. */
   readonly files: Readonly<Record<string, string>>;
 }
 
 export type { FileChange };
 
 export interface MachineChange {
-  /** In this order. */
+  /** The files to change, in this order. */
   readonly files: readonly FileChange[];
   readonly agent: 'keep' | 'restart' | 'remove';
   readonly storageHost: 'keep' | 'start' | 'remove';
@@ -146,19 +154,22 @@ export interface MachineChange {
   readonly user: string;
   /** The cluster that is removed; null for an enrollment. */
   readonly removed: string | null;
-  /** Earlier names of its members, whose records would keep the storage from the new ones. */
+  /** The members' earlier names, whose records would otherwise still claim the storage. */
   readonly former: readonly ReplicaName[];
 }
 
 export interface EnrollmentCalls {
   survey(): Promise<Survey>;
   storageOwner(question: StorageQuestion): Promise<StorageOwner>;
-  /** Stores nothing. @returns the namespace's id, or why there is no connection */
+  /**
+   * Tests the connection to Temporal, and stores nothing.
+   * @returns the namespace's id, or why there is no connection
+   */
   probeTemporal(settings: TemporalSettings): Promise<{ id: string } | { problem: string }>;
-  /** For files that the agent reads at each use, which can change at any time. */
+  /** Replaces files that the agent reads at each use, and that can therefore change at any time. */
   replaceFiles(files: readonly FileChange[]): Promise<void>;
   /**
-   * If it fails, it has undone itself.
+   * Applies the change, and undoes it if it fails.
    * @returns why the agent must not change now, in which case nothing has changed; otherwise null
    */
   applyChange(change: MachineChange): Promise<string | null>;
@@ -166,6 +177,6 @@ export interface EnrollmentCalls {
   /** What the checks of the cluster's generated hooks say when they fail for the agent's user. */
   hookProblems(cluster: string): Promise<string[]>;
   undoChange(): Promise<void>;
-  /** Does what cannot be undone, once the agent has answered. */
+  /** Makes the irreversible part of the change, once the agent has answered. */
   settleChange(change: MachineChange): Promise<void>;
 }

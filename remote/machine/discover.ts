@@ -1,6 +1,6 @@
 /**
- * Finds this machine's server from its running process, which knows better than any default: the
- * log that it has open, its unit, and the configuration on its command line.
+ * Finds this machine's server from its running process, which is more reliable than any default.
+ * The process shows its open log, its unit, and the configuration on its command line.
  */
 import { readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -130,7 +130,7 @@ function containerText(program: ProgramName): string {
   return `${programs[program].title} runs in a container, whose files and unit cannot be found from its process; ${withHooks}`;
 }
 
-/** It has another root directory. */
+/** Whether the process has another root directory. */
 async function isInContainer(pid: number): Promise<boolean> {
   return (await runningProcess(pid)) === null && (await procText(pid, 'cmdline')) !== '';
 }

@@ -1,4 +1,7 @@
-/** Finds a server that does not answer by its unit and its files, and frees its disk (SPACE-7). */
+/**
+ * Uses its unit and its files to find a server that does not answer, and frees the server's disk
+ * (SPACE-7).
+ */
 import { lookup } from 'node:dns/promises';
 import { realpath } from 'node:fs/promises';
 import { hostname, networkInterfaces } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * What a server or its hook said about a failure. It may contain secrets, so it goes straight to
- * the operator's terminal, and never through Temporal.
+ * What a server or its hook said about a failure. The output may contain secrets, so it goes
+ * straight to the operator's terminal, and never through Temporal.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Carries out the plan of `enroll` for this machine. An agent is stopped while its files change,
- * so one that runs has read them, and an interrupted change shows as an agent that does not run.
+ * Carries out the plan of `enroll` for this machine. An agent is stopped while its files change, so
+ * a running agent has read the current files, and an interrupted change shows as an agent that does
+ * not run.
  */
 import { statSync } from 'node:fs';
 import { chmod, chown, mkdir, rename } from 'node:fs/promises';
@@ -28,7 +29,7 @@ import {
 import { hostedReplicas, reloadUnits, serviceOf, startStorageHost, systemctl } from './services.ts';
 import { stateDirectory, whyBusy } from './survey.ts';
 
-/** Of the change that is not settled yet, the oldest first. */
+/** The undo steps of the change that is not settled yet, oldest first. */
 const undos: Undo[] = [];
 
 class Busy extends Error {}
@@ -47,7 +48,9 @@ export async function applyChange(change: MachineChange): Promise<string | null>
   }
 }
 
-/** One that fails must not keep the agent from starting again. */
+/**
+ * Runs all undo steps, newest first. A step that fails must not keep the agent from starting again.
+ */
 export async function undoChange(): Promise<void> {
   const failures: unknown[] = [];
   for (const undo of undos.splice(0).toReversed())
@@ -65,7 +68,10 @@ export async function settleChange({ storageHost, former }: MachineChange): Prom
   await pruneBuilds();
 }
 
-/** A file that differs from the survey keeps that `before`, which the writer then refuses. */
+/**
+ * Writes the planned files. A file that has changed since the survey keeps the survey's `before`,
+ * so the writer refuses to replace it.
+ */
 export async function changePlanned(planned: readonly FileChange[], undo?: Undo[]): Promise<void> {
   const changes = planned.map(async (file) => {
     const { path, before = null, text } = file;
@@ -85,7 +91,7 @@ async function apply(change: MachineChange): Promise<void> {
     await requireIdle(removed);
   if (before !== null && agent !== 'keep') {
     await stop('agent', agent);
-    // A migration may have begun just before the stop. None can begin now.
+    // A migration may have begun just before the stop. No migration can begin now.
     if (before.isActive) await requireIdle(removed);
   }
   if (storageHost === 'remove') {
@@ -121,7 +127,7 @@ async function stop(role: Role, then: 'restart' | 'remove'): Promise<void> {
   await systemctl('disable', role);
 }
 
-/** `migrate` leaves it to root. */
+/** Gives the state directory to the user, because `migrate` leaves it owned by root. */
 async function giveStateTo(user: string): Promise<void> {
   const directory = await stateDirectory();
   await mkdir(directory, { recursive: true });
@@ -131,10 +137,12 @@ async function giveStateTo(user: string): Promise<void> {
   await run('chown', '-R', '--', `${user}:`, `${directory}/`);
 }
 
-/** The agent itself proves the connection to Temporal. */
+/**
+ * Runs the checks of the role's setup. The connection to Temporal is proven by the agent itself.
+ */
 async function requireSetUp(build: string, role: Role): Promise<void> {
   const program = [`${build}/bin/node`, `${build}/bin/quorumshift.mjs`];
-  // The checks give the configuration to the group of the unit's user, who may be a new one.
+  // The checks give the configuration to the group of the unit's user, and that user may be new.
   const config = configPath(role);
   const { uid, gid, mode } = statSync(config);
   undos.push(() => chown(config, uid, gid).then(() => chmod(config, mode & 0o7777)));
