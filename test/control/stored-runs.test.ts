@@ -116,7 +116,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       ]);
     }));
 
-  test('a changed policy is detected by comparing it with the start line of an earlier release [OPS-17]', () =>
+  test('a policy change is detected from the audit log of a run that an earlier release started [OPS-17]', () =>
     withStore(async (store) => {
       const [input] = manyRollouts(1);
       if (input === undefined) throw new Error('no rollout');

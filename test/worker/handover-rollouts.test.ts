@@ -23,7 +23,7 @@ const line = (action: string) => call('audit', { action, by: 'ann' });
 describe('the handover of a rollout [OPS-24]', () => {
   const unapproved = whole('open-cluster-unapproved');
 
-  test('the handover keeps a member’s failure, unless a resume followed it', () => {
+  test('an upgrade keeps a member’s failure, unless a resume followed it', () => {
     const failed = and(whole('open-cluster-failed'), {
       kind: 'signal',
       name: 'memberReport',
@@ -50,11 +50,11 @@ describe('the handover of a rollout [OPS-24]', () => {
         { kind: 'sent', name: 'memberOrder', given: { order: 'complete' } } as const,
       ],
     ],
-  ])('the handover repeats the unstored requests %j of a cluster (%#)', (names, messages) => {
+  ])('an upgrade repeats the unstored requests %j of a cluster (%#)', (names, messages) => {
     expect(namesOf(clusterCheckpoint(and(unapproved, ...messages)))).toEqual(names);
   });
 
-  test('the handover keeps the block on a leader that has stepped down twice, unless a resume followed [AVAIL-7]', () => {
+  test('an upgrade keeps the block on a leader that has stepped down twice, unless a resume followed [AVAIL-7]', () => {
     const transfer = call('transferLeadership', { replica: { member: 'n3' } });
     const held = and(unapproved, transfer, transfer, line('stop'));
     const failure = signal('memberReport', { member: 'n2', failed: true });
@@ -67,7 +67,7 @@ describe('the handover of a rollout [OPS-24]', () => {
     expect(clusterCheckpoint(resumed).heldLeader).toBeUndefined();
   });
 
-  test('the handover keeps a failed preflight, so that it is not repeated', () => {
+  test('an upgrade keeps a failed preflight, so that it is not repeated', () => {
     const findings = [{ check: 'space', ok: false, measured: 'none' }];
     const refused = and(unapproved, call('preflight', {}, { findings }));
     const listed = { state: 'waiting-failed', at: 20_000 };
@@ -83,7 +83,7 @@ describe('the handover of a rollout [OPS-24]', () => {
     });
   });
 
-  test('the handover keeps the approval of a wave that has not begun, and approves no other wave', () => {
+  test('an upgrade keeps the approval of a wave that has not begun, and approves no other wave', () => {
     const waves = (run: EarlierRun) => fleetCheckpoint(run).approvedWaves;
     const name = 'fleet-approved-in-pause';
     const approved = after(name, (one) => one.kind === 'update' && one.name === 'approve');
@@ -158,7 +158,7 @@ describe('the handover of a cluster [OPS-24]', () => {
     expect(namesOf(clusterCheckpoint(and(run, ...messages)))).toEqual(names);
   });
 
-  test('the handover repeats a fleet’s resume or a refused finalize that the workflow had not yet seen', () => {
+  test('an upgrade repeats a fleet’s resume or a refused finalize that the workflow had not yet seen', () => {
     const unseen = (...messages: Parameters<typeof and>[1][]) =>
       namesOf(clusterCheckpoint({ ...and(run, ...messages), seenTo: 1 }));
     expect(unseen(signal('clusterOrder', { order: 'resume' }))).toEqual(['resume']);
@@ -192,11 +192,11 @@ describe('the handover of a cluster [OPS-24]', () => {
     ],
     [['pause'], { log: { lines: ['pause', 'stop', 'abandon'].map(entry) } }],
     [['skip'], { log: { lines: [{ ...entry('x'), request: update('skip') }] } }],
-  ])('the handover repeats the requests %j from a cluster’s state (%#)', (names, state) => {
+  ])('an upgrade resends the requests %j pending in a cluster’s state (%#)', (names, state) => {
     expect(namesOf(clusterCheckpoint(continuedWith(run, state)))).toEqual(names);
   });
 
-  test('the handover keeps the failures and held leader in a cluster’s state, unless a resume followed', () => {
+  test('an upgrade keeps the failures and held leader in a cluster’s state, unless a resume followed', () => {
     const stages = { n1: 'failed', n2: 'rolled-back', n3: 'soaking' };
     const stopped = continuedWith(run, {
       members: Object.entries(stages).map(([name, stage]) => ({
@@ -227,7 +227,7 @@ describe('the handover of a cluster [OPS-24]', () => {
     [undefined, [call('preflight'), refusal, update('skip')]],
     [undefined, [call('preflight'), sent('start migrateReplica'), refusal]],
     [undefined, [sent('clusterReport', { waiting: { kind: 'approval', reason: '' } })]],
-  ])('the handover finds a cluster’s preflight refusal: %s (%#)', (reason, messages) => {
+  ])('an upgrade finds a cluster’s preflight refusal: %s (%#)', (reason, messages) => {
     expect(clusterCheckpoint(and(run, ...messages)).preflight?.reason).toBe(reason);
   });
 
@@ -262,7 +262,7 @@ describe('the handover of a fleet [OPS-24]', () => {
     [['stop'], {}, [update('stop'), update('approve')]],
     [[], {}, [update('stop'), line('stop')]],
     [[], {}, [update('complete'), line('complete')]],
-  ])('the handover repeats a fleet’s unstored requests %j (%#)', (names, state, messages) => {
+  ])('an upgrade repeats a fleet’s unstored requests %j (%#)', (names, state, messages) => {
     expect(namesOf(fleetCheckpoint(and(continuedWith(run, state), ...messages)))).toEqual(names);
   });
 
@@ -282,7 +282,7 @@ describe('the handover of a fleet [OPS-24]', () => {
       ],
     ],
     [['stop'], {}, [update('stop')]],
-  ])('the handover keeps the holds %j logged without a run (%#)', (names, state, messages) => {
+  ])('an upgrade keeps the holds %j logged without a run (%#)', (names, state, messages) => {
     const nameless = and(
       continuedWith(run, state),
       call('audit', { id: 'fleet/f/start' }),

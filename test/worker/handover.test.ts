@@ -34,7 +34,7 @@ describe('the handover of a migration [OPS-24]', () => {
   const failed = whole('open-replica-failed-n2');
   const soaking = whole('open-replica-soaking-n2');
 
-  test('the handover keeps a migration’s rollout and last step, and its failure unless a resume followed', () => {
+  test('an upgrade keeps a migration’s rollout and last step, and its failure unless a resume followed', () => {
     expect(migrationCheckpoint(failed)).toMatchObject({
       rollout: { coordinator: 'cluster/failed', roster: { cluster: 'failed' } },
       lastSeen: { step: 'start' },
@@ -43,14 +43,14 @@ describe('the handover of a migration [OPS-24]', () => {
     expect(migrationCheckpoint(and(failed, update('resume'))).progress.failure).toBeUndefined();
   });
 
-  test('the handover keeps a single migration’s failure once the workflow has seen it', () => {
+  test('an upgrade keeps a single migration’s failure once the workflow has seen it', () => {
     const single = { ...failed, messages: failed.messages.filter(({ kind }) => kind !== 'sent') };
     expect(migrationCheckpoint(single).progress.failure?.problem.code).toBe('hook.failed');
     const seenTo = single.messages.find(({ end }) => end?.failure)?.end?.at ?? 0;
     expect(migrationCheckpoint({ ...single, seenTo }).progress.failure).toBeUndefined();
   });
 
-  test('the handover keeps the start of a soak, and does not count the time without probes', () => {
+  test('an upgrade keeps the start of a soak, and does not count the time without probes', () => {
     const { start, progress } = migrationCheckpoint(soaking);
     const { input } = start;
     const startedMs = soaking.messages.find(({ name }) => name === 'probe')?.end?.atMs ?? 0;
@@ -90,7 +90,7 @@ describe('the handover of a migration [OPS-24]', () => {
     [['rollback'], [update('rollback'), failedCall('decideRollback', 'host.unreachable')]],
     [[], [update('complete', { migrationId: 'another' })]],
     [['abandon'], [update('complete'), update('abandon'), failedCall('finalize', 'order.refused')]],
-  ])('the handover repeats the requests %j that the machine lacks (%#)', (names, messages) => {
+  ])('an upgrade resends the requests %j that never reached the agent (%#)', (names, messages) => {
     expect(namesOf(migrationCheckpoint(and(soaking, ...messages)))).toEqual(names);
   });
 
@@ -124,12 +124,12 @@ describe('the handover of a migration [OPS-24]', () => {
     [undefined, [step('done')]],
     [{ code: 'replica.changed-by-hand' }, [call('checkSoak', {}, { isRepair: true })]],
     [undefined, [call('checkSoak', {}, {})]],
-  ])('the handover keeps the failure %j if it needs an operator (%#)', (problem, messages) => {
+  ])('an upgrade keeps the failure %j if it needs an operator (%#)', (problem, messages) => {
     const found = migrationCheckpoint(and(bare, ...messages)).progress.failure?.problem;
     expect(found).toEqual(problem && expect.objectContaining(problem));
   });
 
-  test('the handover drops a step’s failure if the migration is listed as running again', () => {
+  test('an upgrade drops a step’s failure if the migration is listed as running again', () => {
     const failureIn = (state: string) =>
       migrationCheckpoint({ ...and(bare, step('different')), listed: { state, at: 1 } }).progress
         .failure;
@@ -142,7 +142,7 @@ describe('the handover of a migration [OPS-24]', () => {
     [[], { approval: {}, rollout: { coordinator: 'cluster/soaking' } }],
     [['rollback'], { rollback: {} }],
     [['abandon'], { rollback: {}, abandon: {}, view: { phase: 'discard', rollingBack: true } }],
-  ])('the handover repeats the requests %j from a migration’s state (%#)', (names, state) => {
+  ])('an upgrade resends the requests %j pending in a migration’s state (%#)', (names, state) => {
     expect(namesOf(migrationCheckpoint(continuedWith(soaking, state)))).toEqual(names);
   });
 
@@ -172,12 +172,12 @@ describe('the handover of a migration [OPS-24]', () => {
     expect(holdsOf(decisions, 'replica/soaking/n2').map(({ by }) => by)).toEqual(authors);
   });
 
-  test('the handover remembers that a pause was lifted while the machine still has that pause', () => {
+  test('an upgrade remembers that a pause was lifted while the machine still has that pause', () => {
     const { decisions } = migrationCheckpoint(and(soaking, byAnn, toldMachine, update('resume')));
     expect(decisions).toMatchObject([{ kind: 'lifted', ends: [annsId] }]);
   });
 
-  test('the handover reads the finalize, failure and soak from a migration that has continued as new', () => {
+  test('an upgrade reads the finalize, failure and soak from a migration that has continued as new', () => {
     const problem = { kind: 'failed', reason: 'it differs', remedy: 'roll back' };
     const state = {
       view: { phase: 'soak' },

@@ -30,16 +30,16 @@ describe.for<[string, Earlier, (state: ReplicaState) => boolean]>([
     ({ soak }) => soak.startedMs === 5,
   ],
 ])('%s', ([, earlier, isKept]) => {
-  test('a new workflow keeps the stored value in the same soak, even after more leases and steps', () => {
+  test('a new workflow keeps the stored soak data in the same soak, even after more leases and steps', () => {
     expect(isKept(continued(earlier, view('soak')))).toBe(true);
     expect(isKept(continued(earlier, view('soak', { lease: 7, step: 9 })))).toBe(true);
   });
 
-  test('a new workflow drops the stored value if another cutover has happened since', () => {
+  test('a new workflow drops the stored soak data if another cutover has happened since', () => {
     expect(isKept(continued(earlier, view('soak', { generation: 4 })))).toBe(false);
   });
 
-  test.for(['probe', 'rollback-stop'] as const)('a new workflow in %s drops the value', (phase) => {
+  test.for(['probe', 'rollback-stop'] as const)('a resume in %s drops the soak data', (phase) => {
     expect(isKept(continued(earlier, view(phase)))).toBe(false);
   });
 });

@@ -82,7 +82,7 @@ const rows: readonly Row[] = [
     { ...waits, untilMs: nowMs + 9 },
     'window',
   ],
-  ['a fleet first reads its windows', nightly, () => {}, { do: 'read-window' }, null],
+  ['a fleet checks its maintenance window', nightly, () => {}, { do: 'read-window' }, null],
   ['a paused fleet waits [OPS-3]', {}, (one) => stand(one, 'paused'), waits, 'paused'],
   ['a stopped fleet waits [OPS-3]', {}, (one) => stand(one, 'stopped'), waits, 'stopped'],
   [

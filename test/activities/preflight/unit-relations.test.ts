@@ -38,7 +38,7 @@ test.for<[Record<string, string>, RegExp, string[]?]>([
   [{ u: 'Requires=a, After=a', a: lacking }, /^failed: .*lacks WorkingDirectory=/],
   [{ u: 'Requires=a, After=a', a: 'WorkingDirectory=/no/such' }, /^passed/],
   [{ u: 'BindsTo=a.device', 'a.device': inactive }, /^failed: .*is absent/],
-])('the check of the units %j reports %s [SITE-15]', async ([units, expected, stopped = []]) => {
+])('systemd dependencies %j are rated %s [SITE-15]', async ([units, expected, stopped = []]) => {
   const read = async (names: readonly string[]): Promise<Unit[]> =>
     names.map((name) => unitOf(name, units[name]));
   const verdict = verdictOf(() => requireNeededUnits(unitOf('u', units['u']), { stopped, read }));
