@@ -87,7 +87,7 @@ export class UnconvertedStore implements StoreDatabase {
   readonly #database: VersionedDatabase;
   readonly #controlDir: string;
   #transaction: 'trial' | 'real' | null = null;
-  /** Of the present trial. */
+  /** The WITH clause of the present trial. */
   #standIns = '';
   #isConverted = false;
   /** Why the store was not converted. The conversion is not tried again for each write. */
