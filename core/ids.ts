@@ -168,7 +168,9 @@ export function rolloutIdOf(migrationId: string): string | null {
   return /^(.+)-[sb]\d{1,6}$/.exec(migrationId)?.[1] ?? null;
 }
 
-/** The id under which the store keeps a run's holds. A member's migrations share their rollout's. */
+/**
+ * The id under which the store keeps a run's holds. A member's migrations share their rollout's id.
+ */
 export function runIdOf({
   subject,
   id,
