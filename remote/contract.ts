@@ -191,7 +191,7 @@ export interface MemberRecord {
     readonly isVaultDbReplaced?: true;
   } | null;
   readonly downtimeMs: number;
-  /** Besides the downtime (machine/outages.ts). */
+  /** How long the server was sealed or down, in addition to the downtime (machine/outages.ts). */
   readonly sealedMs: number;
   readonly downMs: number;
   /** The warnings of the newest migration's steps. */
