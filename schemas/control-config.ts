@@ -105,8 +105,8 @@ function namesSeveralHosts(text: string): boolean {
 }
 
 /**
- * Tells whether a URL has a password, even one with "/" or "#", which makes the rest of it look
- * like a path or a fragment.
+ * Tells whether a URL has a password, even one with "/" or "#", which makes the rest of the
+ * password look like a path or a fragment.
  */
 function hasPassword(text: string): boolean {
   if (/^[^:]*:\/\/[^@]*:[^@]*@/.test(text)) return true;

@@ -34,7 +34,10 @@ const isoTime = z.iso.datetime({ offset: true });
 const withoutValue =
   'has no value, as after a failed template: give it entries, write {} for none, or remove it';
 
-/** An absent part is left alone, even by `--prune`. The check ends after 20 problems. */
+/**
+ * The schema of a part whose entries are keyed by name. An absent part is left alone, even by
+ * `--prune`. The check ends after 20 problems.
+ */
 function byName<Entry>(entry: z.ZodType<Entry>) {
   const error = ({ input }: { readonly input?: unknown }): string | undefined =>
     input === null ? withoutValue : undefined;
@@ -60,12 +63,12 @@ export const fleetFileSchema = z.strictObject({
   freezes: byName(freezeSchema),
 });
 
-/** The same with the inventory's list form, which a program writes. */
+/** A fleet's file with the inventory in its list form, which a program writes. */
 export const listedFleetFileSchema = fleetFileSchema.extend({
   inventory: declaredInventorySchema.strict(),
 });
 
-/** For editors, with every form of a value. */
+/** The schema for editors, with every form of a value. */
 export const describedFleetFileSchema = z.strictObject({
   inventory: z
     .union([inventorySchema, z.strictObject(declaredInventorySchema.shape)])

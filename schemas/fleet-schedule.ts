@@ -33,7 +33,7 @@ function orTime(stored: z.ZodNumber): z.ZodType<number, number | string> {
     .pipe(stored);
 }
 
-/** The same for a request, which may write seconds as in a policy. */
+/** The times in a request, which may write seconds as in a policy. */
 export const requestTimesSchema = z.union(
   [
     byCron,
@@ -60,7 +60,7 @@ export const fleetScheduleSchema = z.strictObject({
    * What to do if a run is due while a rollout is still in progress: skip it, or let one run wait.
    */
   overlap: z.enum(['skip', 'buffer-one']).default('skip'),
-  /** Begins paused, until it is resumed. */
+  /** If true, the schedule is created paused, and starts no run until it is resumed. */
   paused: z.boolean().default(false),
   note: z.string().max(1000).default(''),
   /**

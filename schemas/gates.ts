@@ -52,9 +52,12 @@ export const gateFields = {
 /** The last time that the gates of a moment were asked. */
 const roundSchema = z.object({
   moment: z.enum(gateMoments),
-  /** The migrations that it was about. A round counts for no others. */
+  /** The migrations that the round was about. A round counts for no other migration. */
   occasion: z.string(),
-  /** When it ended, and when the first of the rounds ended that have not passed since. */
+  /**
+   * When this round ended, and when the first round ended in the present series of rounds that have
+   * not passed.
+   */
   atMs: z.number(),
   sinceMs: z.number(),
   /** The gate that has not passed; null if all have. */
@@ -64,7 +67,7 @@ const roundSchema = z.object({
 export const gateProgressSchema = z.object({
   answers: z.array(gateRecordSchema).readonly(),
   rounds: z.array(roundSchema).readonly(),
-  /** The time of the present soak in which its gates have passed. */
+  /** How much time of the present soak has gone by with passing gates. */
   soakedMs: z.number(),
 });
 

@@ -17,7 +17,10 @@ export const instanceUrisSchema = z.strictObject({
   groupId: z.string().min(1).exactOptional(),
 });
 
-/** Refusals that the operator overrides. A default would change the digests of running inputs. */
+/**
+ * Refusals that the operator overrides. The field has no default, because a default would change
+ * the digests of running inputs.
+ */
 export const overridesSchema = z.array(z.enum(standingNames)).max(100);
 
 /** See core/migration/safeguards.ts. */
@@ -27,7 +30,7 @@ export const safeguardsSchema = z.object({
   smallGroup: z.boolean(),
 });
 
-/** The safeguards that a start names. They are no part of its input. */
+/** The safeguards that a start names. They are not part of the migration's input. */
 export const chosenSafeguardsSchema = z.strictObject({
   rescue: z
     .boolean()

@@ -16,7 +16,7 @@ const migrationOrderSchema = z.strictObject({
   ...issued,
   kind: z.literal('migration'),
   inputDigest: z.string(),
-  /** A gate of its soak may roll it back. The digest does not cover gates. */
+  /** A gate of the soak may roll the migration back. The digest does not cover gates. */
   hasSoakGate: z.literal(true).exactOptional(),
 });
 
@@ -40,11 +40,11 @@ const decisionOrderSchema = z.strictObject({
   subject: z.string(),
   /** The id of the subject's migration or rollout. */
   id: z.string(),
-  /** A cluster's rollback of only this member. */
+  /** Set if a cluster's rollback is for this member only. */
   member: z.string().exactOptional(),
-  /** A replica's approval of this proof. */
+  /** For a replica's approval, the proof that is approved. */
   proof: z.strictObject({ digest: z.string(), generation: z.int() }).exactOptional(),
-  /** A fleet's approval of the waves up to this one, counted from 0. */
+  /** For a fleet's approval, the last wave that is approved, counted from 0. */
   wave: z.int().exactOptional(),
   /** The loss that is accepted. */
   loss: z.string().exactOptional(),

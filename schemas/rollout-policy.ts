@@ -14,7 +14,7 @@ const shareSchema = z.union([
 const timeOfDay = z.string().regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'must be a time such as "22:30"');
 
 export const windowSchema = z.strictObject({
-  /** Days on which it opens; all when absent. */
+  /** The days on which the window opens; every day if absent. */
   days: z
     .array(z.enum(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']))
     .min(1)
@@ -113,8 +113,8 @@ export const rolloutPolicySchema = z
     /** A member that is more than this many committed entries behind is lagging. */
     maxLagEntries: z.number().int().min(0).default(defaultMaxLagEntries),
     /**
-     * A leader that cannot transfer its leadership is stopped, and the others elect a new one. It
-     * has no default, which would change the digests of running rollouts.
+     * A leader that cannot transfer its leadership is stopped, and the others elect a new leader.
+     * The setting has no default, because a default would change the digests of running rollouts.
      */
     stopLeader: z.boolean().exactOptional(),
     allow: overridesSchema.exactOptional(),
@@ -160,7 +160,8 @@ export const rolloutPolicySchema = z
       })
       .prefault({}),
   })
-  // It has no meaning without windows. Such a policy keeps its digest of earlier releases.
+  // `atWindowEnd` has no meaning without windows. A policy without windows keeps the digest that it
+  // had in earlier releases.
   .overwrite((policy) =>
     policy.atWindowEnd === 'restart' && policy.windows.length === 0
       ? { ...policy, atWindowEnd: 'hold' as const }

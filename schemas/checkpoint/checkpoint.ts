@@ -1,10 +1,11 @@
 /**
  * A run's checkpoint: all that must outlive its workflow (OPS-16, OPS-24). A run that continues as
- * new and one that is handed over get it as their argument. The control store keeps a part of it
- * for a resume. Everything else is found again, in the machines' records and the parts' reports.
+ * new and a run that is handed over get the checkpoint as their argument. The control store keeps a
+ * part of it for a resume. Everything else is found again, in the machines' records and the parts'
+ * reports.
  *
  * Later releases read this format, so a change of a field's meaning needs a new version, a reader
- * for this one, and golden files (test/golden/checkpoints-1.json).
+ * for this version, and golden files (test/golden/checkpoints-1.json).
  */
 import { z } from 'zod';
 
@@ -34,7 +35,7 @@ const lineSchema = z.object({
     reason: z.string(),
     digests: names,
   }),
-  /** Takes effect once the line is durable. */
+  /** The request that takes effect once the line is durable. */
   request: request.exactOptional(),
 });
 
@@ -48,9 +49,9 @@ const inFlightFields = {
   needsStore: z.boolean(),
   /** The workflow's ledger. The store keeps its own copy in a table. */
   decisions: z.array(decisionSchema).readonly(),
-  /** The request to end the workflow. One that a parent has sent is in no ledger. */
+  /** The request to end the workflow. An abandon that a parent has sent is in no ledger. */
   abandon: abandonSchema.nullable(),
-  /** Who has continued the run last; null if it has its first workflow. */
+  /** Who has continued the run last; null if the run still has its first workflow. */
   resumedBy: z.string().nullable(),
 };
 
@@ -81,7 +82,7 @@ const migrationSchema = keptMigrationSchema.extend({
     input: migrationInputSchema,
     searchAttributes: names,
     hasStore: z.boolean(),
-    /** A rollout has begun it, so it never stops its member by itself. */
+    /** A rollout has begun this migration, so the migration never stops its member by itself. */
     isMember: z.boolean(),
     holdsForWindow: z.boolean(),
   }),
@@ -103,7 +104,7 @@ const clusterSchema = keptClusterSchema.extend({
   /** Null until the pinned configuration is read. */
   input: clusterRolloutSchema.nullable(),
   needsSlot: z.boolean(),
-  /** Its fleet has ended or skipped it. */
+  /** The cluster's fleet has ended, or has skipped the cluster. */
   isUnfollowed: z.boolean(),
 });
 
@@ -158,9 +159,9 @@ export const scheduledRunSchema = z.object({
   /** The id that is derived from the scheduled time. Present once the run has waited. */
   rolloutId: z.string().exactOptional(),
   isTriggeredInPause: z.boolean().optional(),
-  /** Its schedule was paused or deleted during this run. */
+  /** The run's schedule was paused or deleted during this run. */
   stop: z.object({ how: z.enum(['paused', 'deleted']), atMs: z.number() }).exactOptional(),
-  /** The id of the rollout that it has started, or is starting. */
+  /** The id of the rollout that the run has started, or is starting. */
   beganAs: z.string().exactOptional(),
 });
 

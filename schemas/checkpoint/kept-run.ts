@@ -1,7 +1,7 @@
 /**
  * The part of a checkpoint that the control store keeps too, for the workflow of a resume (OPS-16).
- * Any worker of the namespace can write it, so it is trusted no more than a workflow's input. An
- * absent field means that there is nothing of its kind.
+ * Any worker of the namespace can write this part, so it is trusted no more than a workflow's
+ * input. An absent field means that there is nothing of its kind.
  */
 import { z } from 'zod';
 
@@ -41,45 +41,51 @@ const commonFields = {
   failed: z.record(z.string(), z.string()).exactOptional(),
 };
 
-/** What neither a member's record nor a new workflow of its migration tells the rollout. */
+/**
+ * The facts about a member that a rollout can learn neither from the member's record nor from a new
+ * workflow of its migration.
+ */
 const keptMemberSchema = z.object({
   size: memberSizeSchema.nullable(),
   /** The migration that the other fields are about. */
   migrationId: z.string().nullable(),
-  /** Its position among the cutovers. */
+  /** The member's position among the cutovers. */
   movedAs: z.number().nullable(),
   effect: effectSchema.exactOptional(),
-  /** What its stop has cost the cluster. */
+  /** What the member's stop has cost the cluster. */
   noWrites: z.enum(['quorum', 'election']).exactOptional(),
   /** A finalize that was requested, or that has passed the check of all members. */
   final: z
     .object({ by: z.string(), isSent: z.boolean(), isOfWave: z.literal(true).exactOptional() })
     .exactOptional(),
-  /** It has rolled back without the rollout's order, and waits for an operator. */
+  /** The member has rolled back without the rollout's order, and waits for an operator. */
   failure: z.object({ reason: z.string(), isHandled: z.boolean() }).exactOptional(),
 });
 
 export const keptClusterSchema = z.object({
   kind: z.literal('cluster'),
   ...commonFields,
-  /** With the present members. */
+  /** The rollout's input, with the present members. */
   input: clusterRolloutSchema,
-  /** The pinned configuration that its fleet started it with; null if it was started directly. */
+  /**
+   * The pinned configuration with which the fleet started this rollout; null if the rollout was
+   * started directly.
+   */
   snapshot: z.string().nullable(),
-  /** The workflow id of the fleet that it reported to. */
+  /** The workflow id of the fleet that the rollout reported to. */
   coordinator: z.string().nullable(),
   deadlineAtMs: z.number().nullable(),
   /** The machines' records do not contradict the input. */
   isVerified: z.boolean(),
-  /** Its members are not those of its fleet's pinned configuration. */
+  /** The rollout's members differ from those in its fleet's pinned configuration. */
   isAmended: z.boolean(),
   /** An operator has throttled the cluster itself, and not its fleet. */
   isThrottledAlone: z.boolean(),
-  /** It has a slot in its fleet, or has failed while a member may be out of service. */
+  /** The cluster has a slot in its fleet, or has failed while a member may be out of service. */
   isMoving: z.boolean(),
   /** An unfinished rollback of all members. */
   rollback: decision.extend({ passes }).nullable(),
-  /** 0.13.0 to 0.16.0 have stored the members' abandons here. */
+  /** Releases 0.13.0 to 0.16.0 stored the members' abandons here. */
   accounts: z
     .array(
       z.object({
@@ -90,7 +96,7 @@ export const keptClusterSchema = z.object({
     .exactOptional(),
   /** By member and migration, the downtime of the attempts that were rolled back. */
   downtimes: z.record(z.string(), z.record(z.string(), z.number())).exactOptional(),
-  /** 0.12.0 has stored this instead of the accounts. */
+  /** Release 0.12.0 stored this flag instead of `accounts`. */
   hasAbandon: z.boolean().exactOptional(),
   /** Who has approved the cutovers of these members. */
   approvedBy: z.string().nullable(),
@@ -98,7 +104,7 @@ export const keptClusterSchema = z.object({
   members: z.record(z.string(), keptMemberSchema).exactOptional(),
   /** `unhealthy-node` was allowed for the next finalize. */
   mayBeUnhealthy: z.boolean().exactOptional(),
-  /** The wait after its members have failed their checks. */
+  /** The wait after the cluster's members have failed their checks. */
   preflight: z.object({ reason: z.string(), remedy: z.string() }).exactOptional(),
   /** The last leadership transfer, and how often that leader has stepped down. */
   transfer: z
@@ -115,7 +121,9 @@ export const keptClusterSchema = z.object({
       }),
     })
     .exactOptional(),
-  /** Of a run before 0.17.0, the member that was elected again after each of its step-downs. */
+  /**
+   * In a run from before 0.17.0, the member that was elected again after each of its step-downs.
+   */
   heldLeader: z.string().exactOptional(),
   gateProgress: gateProgressSchema.exactOptional(),
   /** How many migrations were begun again after a rescue. */
@@ -131,7 +139,7 @@ export const keptClusterSchema = z.object({
   ),
 });
 
-/** Its input is the pinned configuration. */
+/** What the store keeps of a fleet's rollout. The rollout's input is the pinned configuration. */
 export const keptFleetSchema = z.object({
   kind: z.literal('fleet'),
   ...commonFields,
@@ -156,7 +164,9 @@ export const keptFleetSchema = z.object({
   hasSoaked: z.boolean().exactOptional(),
 });
 
-/** `isOrdered`: it is an order of the rollout, which stores it. */
+/**
+ * A decision about a migration. `isOrdered` marks an order of the rollout, which stores that order.
+ */
 const request = decision.extend({ isOrdered: z.literal(true).exactOptional() });
 
 export const phaseNameSchema = z.custom<Phase>((name) => typeof name === 'string' && isPhase(name));
@@ -172,7 +182,7 @@ export const failureSchema = z.object({
 export const restartSchema = z.object({
   /** The fingerprint of the node's files at the end of the last attempt. */
   files: z.string(),
-  /** Somebody may have touched the node, so it is only watched from now on. */
+  /** Somebody may have touched the node, so the node is only watched from now on. */
   isGivenUp: z.literal(true).exactOptional(),
   /** Since when the node has been silent while its agent cannot rule out a running process. */
   inDoubtSinceMs: z.number().exactOptional(),
@@ -213,20 +223,26 @@ export const progressSchema = z.object({
     .exactOptional(),
 });
 
-/** Its phase and the decisions that have reached its machine are in the record there. */
+/**
+ * What the store keeps of a migration. The phase, and the decisions that have reached the machine,
+ * are in the machine's record.
+ */
 export const keptMigrationSchema = z.object({
   kind: z.literal('migration'),
   inputDigest: z.string(),
   ...termFields,
-  /** Absent unless it was throttled. */
+  /** Absent unless the migration was throttled. */
   bytesPerSecond: z.number().nullable().exactOptional(),
-  /** The gates of a single migration. Its input lacks them, because that is in the record. */
+  /**
+   * The gates of a single migration. They are not part of the input, because the input is stored in
+   * the record.
+   */
   gateNames: migrationGatesSchema.exactOptional(),
   gateProgress: gateProgressSchema.exactOptional(),
   progress: progressSchema,
 });
 
-/** A row from before 0.17.0 has the fields of version 1, but not its number. */
+/** A row from before 0.17.0 has the fields of version 1, but no version number. */
 export const keptRunSchema = z
   .looseObject({ checkpoint: z.unknown().default(1) })
   .pipe(z.discriminatedUnion('kind', [keptClusterSchema, keptFleetSchema, keptMigrationSchema]));

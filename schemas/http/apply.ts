@@ -1,4 +1,4 @@
-/** A request to apply a fleet's file, and what that changes (OPS-26). */
+/** A request to apply a fleet's file, and the changes that the apply makes (OPS-26). */
 import { z } from 'zod';
 
 import { freezeWaitSchema } from './freeze.ts';

@@ -68,7 +68,7 @@ const followedScheduleSchema = z
 
 export type FollowedSchedule = z.infer<typeof followedScheduleSchema>;
 
-/** Those that follow the inventory and are affected. Absent if there are none. */
+/** The schedules that follow the inventory and are affected. Absent if there are none. */
 const schedules = z.array(followedScheduleSchema).exactOptional();
 
 const keptSourceSchema = z

@@ -53,8 +53,8 @@ export const startMigrationSchema = z
     safeguards: chosenSafeguardsSchema.exactOptional(),
     gates: migrationGatesSchema.exactOptional(),
     /**
-     * How to migrate. If null, live if a storage host serves the replica, else stopped. For
-     * `binary`, target is source.
+     * How to migrate. If null, the mode is live if a storage host serves the replica, and otherwise
+     * stopped. For `binary`, the target is the source.
      */
     mode: migrationModeSchema.nullable().default(null),
     /** Skips the group's lease. You take responsibility for the group, and give the reason. */
@@ -174,9 +174,9 @@ export const findingSchema = z
     limit: z.string(),
     remedy: z.string(),
     expiresMs: z.number().exactOptional().describe('when the token or certificate expires'),
-    /** The error code, if it failed with one. */
+    /** The error code, if the check failed with one. */
     code: z.string().exactOptional(),
-    /** The override that turns, or has turned, its refusal into a warning. */
+    /** The override that turns, or has turned, the check's refusal into a warning. */
     override: z.string().exactOptional(),
   })
   .meta({
@@ -213,7 +213,7 @@ export const waitingKinds = [
 export const waitingFields = {
   reason: z.string(),
   remedy: z.string(),
-  /** The error that it waits on, or `unexpected`. Absent for other waits. */
+  /** The error that the migration waits on, or `unexpected`. Absent for other waits. */
   code: z.string().exactOptional(),
   sinceMs: z.number(),
   endsMs: z
@@ -229,7 +229,7 @@ export const waitingSchema = z
 export const migrationStatusSchema = z
   .object({
     input: migrationInputSchema,
-    /** Workflow id of the rollout that it belongs to. */
+    /** The workflow id of the rollout that the migration belongs to. */
     coordinator: z.string().nullable().exactOptional(),
     agentId: z.string().nullable(),
     stage: z.enum(['preflight', 'running', 'ended']),
@@ -238,7 +238,7 @@ export const migrationStatusSchema = z
     waiting: waitingSchema.nullable(),
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
-    /** Its agent starts the node if the workflow stays silent, unless the machine has a pause. */
+    /** The agent starts the node if the workflow stays silent, unless the machine has a pause. */
     mayBeRescued: z.boolean().exactOptional(),
     accounts: accountsSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
@@ -248,14 +248,14 @@ export const migrationStatusSchema = z
     compensations: z.array(phase),
     actions: z.array(z.string()),
     outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
-    /** Why it was rolled back or abandoned. */
+    /** Why the migration was rolled back or abandoned. */
     reason: z.string().nullable().exactOptional(),
     /** A decision that has been accepted, and that the machine's record does not show yet. */
     requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),
     effect: effectSchema.exactOptional(),
     gateNames: migrationGatesSchema.exactOptional(),
     ...gateFields,
-    /** The time without probes, by which its soak is longer than the policy's. */
+    /** The time without probes, by which the soak is longer than the policy's. */
     unwatchedMs: z.number().exactOptional(),
     /** When this workflow ran its steps. */
     timeline: z

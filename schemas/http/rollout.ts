@@ -60,7 +60,9 @@ export const selectionSchema = z.strictObject({
   labels: z.record(nameSchema, z.string().max(256)).exactOptional(),
 });
 
-/** A template whose labels come out empty must not select everything. */
+/**
+ * The selection in a request. A template whose labels come out empty must not select everything.
+ */
 export const requestSelectionSchema = selectionSchema.extend({
   labels: selectionSchema.shape.labels
     .unwrap()
@@ -170,7 +172,9 @@ const memberReportSchema = z.object({
   soakProblem: z.string().nullable().exactOptional(),
   /** Set if that problem is a sealed server. */
   isSealed: z.boolean().exactOptional(),
-  /** Set while its disk is low in the soak. `mayTrim`: "trim-source" can still free space. */
+  /**
+   * Set while the member's disk is low in the soak. `mayTrim`: "trim-source" can still free space.
+   */
   lowSpace: z.object({ reason: z.string(), mayTrim: z.boolean() }).exactOptional(),
   outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
   reason: z.string().nullable(),
@@ -381,7 +385,7 @@ export const fleetStatusSchema = z
           .string()
           .describe('who has rolled it back; only a resume that names it migrates it again')
           .exactOptional(),
-        /** It cannot begin and has touched no member, so it may be skipped. */
+        /** The cluster cannot begin and has touched no member, so it may be skipped. */
         isBlocked: z.literal(true).exactOptional(),
         departed: departedSchema,
         attention: attentionSchema.exactOptional(),

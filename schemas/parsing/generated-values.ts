@@ -7,7 +7,7 @@ import type { z } from 'zod';
 
 import { inPlainWords } from './plain-issue.ts';
 
-/** Nobody fixes more problems than this at once. */
+/** The most problems that are reported. Nobody fixes more at once. */
 export const maxProblems = 20;
 
 /** What zod says about a union that has no message of its own. */
@@ -71,7 +71,7 @@ function repairOf(content: unknown, { path, expected }: ValueProblem): Repair[] 
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/.test(text) ? [{ path, value: Number(text) }] : [];
 }
 
-/** Copies what it changes, because aliases share their values. */
+/** Applies the repairs. A changed value is copied, because aliases share their values. */
 function repaired(content: unknown, repairs: readonly Repair[], depth: number): unknown {
   const own = repairs.find(({ path }) => path.length === depth);
   if (own !== undefined) return own.value;

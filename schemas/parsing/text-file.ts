@@ -17,7 +17,7 @@ const notText = 'it is not UTF-8, or UTF-16 with a byte-order mark: save it as U
 export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
 export interface TextFile {
-  /** With its byte-order mark, where it has one. */
+  /** The text, including its byte-order mark if the file has one. */
   readonly text: string;
   readonly encoding: TextEncoding;
 }

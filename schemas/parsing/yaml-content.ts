@@ -8,10 +8,13 @@ import { isAlias, isMap, isScalar, isSeq, type Pair, type YAMLMap } from 'yaml';
 
 import { isObject } from './generated-values.ts';
 
-/** Values and characters, with all aliases written out. A fleet of 10,000 members has 3 million. */
+/**
+ * The limit of values and characters, with all aliases expanded. A fleet of 10,000 members has 3
+ * million.
+ */
 const maxExpanded = 16 * 1024 * 1024;
 
-/** The values that all aliases together stand for. A schema checks each of them again. */
+/** The limit of values that all aliases together stand for. A schema checks each of them again. */
 const maxAliased = 250_000;
 
 const tooExpanded =
@@ -32,7 +35,7 @@ export function keysOf(map: object): readonly string[] {
 interface Content {
   readonly value: unknown;
   readonly size: number;
-  /** The number of its values, itself included. */
+  /** The number of values in this content, including the content itself. */
   readonly count: number;
 }
 
@@ -52,7 +55,7 @@ class ContentFault extends Error implements ContentProblem {
   }
 }
 
-/** The value is valid only if there is no problem. */
+/** Converts a document's root node. The value is valid only if there is no problem. */
 export function contentOf(root: unknown): {
   readonly value: unknown;
   readonly problems: readonly ContentProblem[];
@@ -69,7 +72,10 @@ export function contentOf(root: unknown): {
 
 class Conversion {
   readonly repeatedKeys: ContentProblem[] = [];
-  /** Only complete anchors, so that an alias to its own container finds nothing. */
+  /**
+   * Holds only the anchors that are completely converted, so that an alias to its own container
+   * finds nothing.
+   */
   readonly #anchors = new Map<string, Content>();
   #aliased = 0;
 
@@ -116,7 +122,7 @@ class Conversion {
       entries.set(name, content.value);
       return { ...content, size: content.size + name.length };
     });
-    // Defines `__proto__` too, as a key like any other.
+    // `Object.fromEntries` defines `__proto__` as a key like any other.
     const value = Object.fromEntries(entries);
     keyOrders.set(value, [...entries.keys()]);
     return { value, ...sum(contents) };

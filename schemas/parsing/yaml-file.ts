@@ -29,14 +29,14 @@ import {
 } from './yaml-content.ts';
 import { falseSpace, markdownFence, withPlainSpaces } from './yaml-paste.ts';
 
-/** No schema has a map below so many levels. */
+/** No schema has a map that is nested more deeply than this. */
 const deepestMap = 16;
 
 /** A problem in a file, with its line and column counted from 1. */
 export interface FileProblem {
   readonly line: number;
   readonly column: number;
-  /** Keys and positions from the top. */
+  /** The keys and indexes that lead from the top of the file to the problem. */
   readonly path: readonly (string | number)[];
   readonly message: string;
 }
@@ -47,7 +47,7 @@ export type Checked<Value> =
 
 interface Parsed {
   readonly text: string;
-  /** The contents of its document. Null if it has none. */
+  /** The contents of the file's document. Null if the file has no document. */
   readonly root: unknown;
   readonly syntax: readonly ContentProblem[];
   readonly lines: LineCounter;
@@ -151,7 +151,10 @@ export function checkYaml<Value>(text: string, schema: SchemaOf<Value>): Checked
   return refused([{ ...placeAt(found.lines, pasted.offset), path: [], message: pasted.message }]);
 }
 
-/** A false space is reported only if replacing it changes or removes the file's problems. */
+/**
+ * Finds a harmful false space. Such a space is reported only if replacing it changes or removes the
+ * file's problems.
+ */
 function harmfulSpace(
   text: string,
   {
@@ -200,12 +203,14 @@ function parseYaml(text: string): Parsed {
 }
 
 function documentOf(text: string, lines: LineCounter): Pick<Parsed, 'root' | 'syntax'> {
-  // A carriage return alone ends a line too (YAML 1.2, 5.4), but not for the package.
+  // A carriage return alone ends a line too (YAML 1.2, 5.4), but the `yaml` package does not treat
+  // it so.
   const documents = parseAllDocuments(text.replaceAll(/\r(?!\n)/g, '\n'), {
     lineCounter: lines,
     prettyErrors: false,
     stringKeys: true,
-    // The package compares each key with all before it; `contentOf` finds those given twice.
+    // The package compares each key with all earlier keys. `contentOf` finds duplicate keys
+    // instead.
     uniqueKeys: false,
     version: '1.2',
   });
@@ -223,7 +228,7 @@ function documentOf(text: string, lines: LineCounter): Pick<Parsed, 'root' | 'sy
   return { root, syntax: deep === undefined ? syntax : [deep] };
 }
 
-/** These messages of the package speak of its options, or of its stack. */
+/** Replacements for the messages of the `yaml` package that mention its options or its stack. */
 const ownMessages: Partial<Record<YAMLError['code'], string>> = {
   NON_STRING_KEY: 'a key must be text: if this is a template’s "{{ … }}", render the file first',
   RESOURCE_EXHAUSTION: tooDeep,
