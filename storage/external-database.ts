@@ -6,18 +6,18 @@ export interface DatabaseFile {
   readonly files: FileLayer;
   readonly path: string;
   /**
-   * It is the unchanged result of a rewrite. A digest and a comparison then also check all else
-   * that the program needs to open it and to write to it.
+   * Whether the file is the unchanged result of a rewrite. A digest and a comparison then also
+   * check everything else that the program needs to open the file and write to it.
    */
   readonly isCopy?: boolean;
   /**
-   * From `newEarlyRead`. `measure` fills it, and `rewrite` checks it against the stopped file.
-   * `compare` then reads only what those two reads have not both found (EQ-3).
+   * The object from `newEarlyRead`. `measure` fills it, and `rewrite` checks it against the stopped
+   * file. `compare` then reads only the parts that those two reads did not find alike (EQ-3).
    */
   readonly earlyRead?: object | undefined;
 }
 
-/** Is told how many bytes were just read, and resolves when more may follow. */
+/** A callback that receives the number of bytes just read, and resolves when more may be read. */
 export type Pace = (bytes: number) => Promise<void>;
 
 export interface DatabaseDigest {
@@ -44,7 +44,7 @@ export interface RewriteWork {
   readonly proof: DiskWork;
   /** Null unless a scratch file makes the copy faster. */
   readonly scratch: {
-    /** The size of that file, and of the copy that needs room beside it. */
+    /** The size of the scratch file, and of the copy that needs room beside it. */
     readonly bytes: number;
     readonly copyBytes: number;
     readonly copy: DiskWork;
@@ -68,13 +68,19 @@ export interface ExternalDatabase {
    * Measures the live and the refilled bytes. If present, it is used instead of {@link liveBytes}.
    */
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
-  /** Returns an empty memory for what {@link measure} reads. Only its own methods can use it. */
+  /**
+   * Returns an empty object in which {@link measure} records what it reads. Only this database's
+   * methods can use the object.
+   */
   newEarlyRead?(): object;
-  /** What {@link measure} would find, from a sample. It serves only a plan. */
+  /** Estimates from a sample what {@link measure} would find. Only a plan uses the estimate. */
   estimate?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */
   sampledBytes?(file: DatabaseFile): Promise<number>;
-  /** Null if the file is too small to matter. The program may be writing to it. */
+  /**
+   * Estimates a rewrite's disk reads. Null if the file is too small to matter. The program may be
+   * writing to the file.
+   */
   rewriteWork?(file: DatabaseFile): Promise<RewriteWork | null>;
   /**
    * Checks that the file is complete, by its header and its length only. The program may be writing
@@ -89,13 +95,13 @@ export interface ExternalDatabase {
   digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;
   /**
    * Reads both files, and returns their digest, or null if their contents differ. If present, a
-   * proof uses it instead of {@link digest} for each.
+   * proof uses it instead of {@link digest} on each file.
    */
   compare?(one: DatabaseFile, other: DatabaseFile, pace: Pace): Promise<DatabaseDigest | null>;
   /**
    * Writes a compacted copy of the database into `target`.
    * @param target an empty file, whose contents are durable when this resolves
-   * @param hasRoom without it, no scratch file is used
+   * @param hasRoom if absent, no scratch file is used
    */
   rewrite(file: DatabaseFile, pace: Pace, target: FileHandle, hasRoom?: ScratchRoom): Promise<void>;
 }

@@ -1,8 +1,8 @@
 /**
  * Keeps the memory of bulk work flat. V8 collects buffers outside its heap only after some 64 MiB
  * of them, in each thread, and bulk work makes that much in a moment. Buffers of batches are
- * short-lived, so a collection of the young generation finds them. It takes well below a
- * millisecond.
+ * short-lived, so a collection of the young generation finds them. That collection takes well below
+ * a millisecond.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -18,7 +18,10 @@ const collectEveryBytes = 4 * 1024 * 1024;
  */
 const collectEveryMs = 2_000;
 
-/** A larger buffer is in use for long enough to become old, and a few fill the limit. */
+/**
+ * A buffer above this size is in use for long enough to become old, and a few such buffers fill the
+ * memory limit.
+ */
 const hugeBytes = 16 * 1024 * 1024;
 
 type Collect = (options?: { readonly type: 'minor' }) => void;

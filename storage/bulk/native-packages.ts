@@ -15,7 +15,7 @@ const load = createRequire(import.meta.url);
 
 const blake = load('@napi-rs/blake-hash') as typeof blakeHash;
 
-/** The package declares Buffers, but Node-API takes any Uint8Array for one. */
+/** The package declares Buffers, but Node-API accepts any Uint8Array as a Buffer. */
 export interface Blake3Hasher extends blakeHash.Blake3Hasher {
   update(input: string | Uint8Array | number): this;
 }

@@ -1,7 +1,7 @@
 /**
  * Limits the memory that native code keeps. glibc gives each thread a heap of its own, up to eight
- * for a processor. Memory that the threads of a database free there stays resident, and the others
- * cannot use it.
+ * for a processor. Memory that the threads of a database free there stays resident, and other
+ * threads cannot use it.
  */
 import { libcFunction } from './libc.ts';
 

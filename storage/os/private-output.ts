@@ -1,7 +1,7 @@
 /**
- * Words the failure of an operator's command (OPS-7). Its output may hold a secret, and a failure
- * reaches Temporal, the API, logs and the journal. The output therefore goes to a private file, and
- * the failure says how to read that.
+ * Builds the failure message of an operator's command (OPS-7). The command's output may hold a
+ * secret, and a failure reaches Temporal, the API, logs and the journal. The output therefore goes
+ * to a private file, and the failure says how to read the file.
  */
 import { constants } from 'node:fs';
 import { open, realpath } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { CommandFailed, runCommand, type Command } from './run-command.ts';
 export interface OutputTerms {
   /** The directory of the process's own files. */
   readonly directory: string;
-  /** The private file below it. The command's next failure replaces it. */
+  /** The private file below `directory`. The command's next failure replaces the file. */
   readonly file: string;
   readonly machine: string;
   /** Whether the failure quotes the end of standard error instead. */
@@ -33,10 +33,13 @@ const shownCharacters = 400;
 /** A line of `set -x`, which has the values of variables. */
 const traceLine = /^\++ .*\n?/gm;
 
-/** It has no `cause`, because Temporal would store that too. */
+/**
+ * The failure of an operator's command. It has no `cause`, because Temporal would store the cause
+ * too.
+ */
 export class OperatorCommandFailed extends Error {
   readonly code: number | null;
-  /** The end of its standard error, if that may be shown; otherwise empty. */
+  /** The end of the command's standard error, if that may be shown; otherwise empty. */
   readonly said: string;
 
   constructor(message: string, { code, said }: { code: number | null; said: string }) {
@@ -75,7 +78,10 @@ export async function failureText(
   return { message: `${ending}; ${where}`, said };
 }
 
-/** It is not synced, because an adapter fails at every poll while its node is down. */
+/**
+ * Writes the output to the private file. The file is not synced, because an adapter fails at every
+ * poll while its node is down.
+ */
 async function keep({ directory, file }: OutputTerms, output: string): Promise<string> {
   const path = join(await realpath(directory), file);
   const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW } = constants;

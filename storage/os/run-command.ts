@@ -1,4 +1,4 @@
-/** Runs other programs. Hooks share only the wait for their end. */
+/** Runs other programs. Hooks use only the function that waits for a process to end. */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
@@ -14,14 +14,14 @@ export const runTool = promisify(execFile);
 export interface Command {
   readonly exec: readonly string[];
   readonly timeoutMs: number;
-  /** By default, that of this process. */
+  /** The command's environment; by default that of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
   /** Kills the command. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Reads the standard output to its end, and kills a command that prints more. Without it, that
-   * output is discarded, and the command's children are killed when it exits.
+   * Reads the standard output to its end, and kills a command that prints more. If this limit is
+   * absent, the standard output is discarded, and the command's children are killed when it exits.
    */
   readonly maxOutputBytes?: number;
 }
@@ -34,11 +34,14 @@ const keptCharacters = 4096;
 /** The command has ended by itself, but not with exit code 0. */
 export class CommandFailed extends Error {
   readonly code: number | null;
-  /** The end of its standard error. Its standard output is never shown: it may hold a secret. */
+  /**
+   * The end of the command's standard error. The standard output is never shown, because it may
+   * hold a secret.
+   */
   readonly said: string;
-  /** More of that. */
+  /** A longer end of the standard error. */
   readonly stderr: string;
-  /** The program and how it has ended, without any output. */
+  /** The program and how the program has ended, without any output. */
   readonly ending: string;
 
   constructor(child: ChildProcess, stderr: string) {
@@ -104,7 +107,7 @@ export async function runCommand(command: Command): Promise<string> {
 export async function endOrInterrupt(
   child: ChildProcess,
   until: {
-    /** `close` also waits for the end of its output. */
+    /** `close` also waits for the end of the process's output. */
     readonly event: 'exit' | 'close';
     readonly timeoutMs: number;
     readonly signal: AbortSignal | undefined;
@@ -136,6 +139,6 @@ function killGroup({ pid }: ChildProcess): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {
-    // Its processes have exited, or belong to another user.
+    // The group's processes have exited, or belong to another user.
   }
 }

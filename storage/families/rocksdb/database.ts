@@ -2,9 +2,9 @@
  * Opens and closes RocksDB with our options. This is the only file that loads its package.
  *
  * `@salto-io/rocksdb` turns off `paranoid_checks` and the checksums of scans, so its results must
- * be checked. It stays because the other bindings cannot read Snappy, do not run on every supported
- * Node, or write tables that earlier releases and a service's RocksDB 7.8 cannot read. None exports
- * RocksDB's C API.
+ * be checked. The package is used anyway, because the other bindings cannot read Snappy, do not run
+ * on every supported Node, or write tables that earlier releases and a service's RocksDB 7.8 cannot
+ * read. None exports RocksDB's C API.
  */
 import { join } from 'node:path';
 
@@ -20,9 +20,9 @@ import { maxCurrentBytes } from './lost-manifest.ts';
 /** Blocks of 64 KiB: a chunk is one or two of them, and compresses better than in 4 KiB. */
 const blockBytes = 64 * 1024;
 /**
- * Two of them may be in memory. Compared with 4 MiB, this gives half the table files and syncs, and
- * a tenth less processor time for an import that does not compress; larger ones only use more
- * memory.
+ * Two write buffers may be in memory. Compared with 4 MiB, this size gives half the table files and
+ * syncs, and a tenth less processor time for an import that does not compress. Larger buffers only
+ * use more memory.
  */
 const writeBufferBytes = 8 * 1024 * 1024;
 const cacheBytes = 8 * 1024 * 1024;

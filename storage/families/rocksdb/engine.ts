@@ -15,8 +15,8 @@
  * logs' names are synced here.
  *
  * RocksDB checks its checksums for a single key, and when it merges tables, but not in a scan,
- * where the binding turns that off. In its logs, it drops everything after a wrong checksum. So
- * chunks have checksums of their own, and the logs are walked before it opens them
+ * where the binding turns that off. In its logs, RocksDB drops everything after a wrong checksum.
+ * So chunks have checksums of their own, and the logs are walked before RocksDB opens them
  * (opening.ts).
  */
 import type RocksDb from '@salto-io/rocksdb';
@@ -54,8 +54,8 @@ const chunkTag = 'e'.charCodeAt(0);
 const recordTag = 'R'.charCodeAt(0);
 
 /**
- * Changes whenever a new log has begun, and a few times besides. Reading it takes half a
- * microsecond.
+ * A property that changes whenever a new log has begun, and a few times besides. Reading it takes
+ * half a microsecond.
  */
 const versionProperty = 'rocksdb.current-super-version-number';
 
@@ -109,15 +109,17 @@ class RocksDbStore implements ChunkStore {
   readonly #db: RocksDb;
   readonly #path: string;
   readonly #release: () => Promise<void>;
-  /** The last write of an import: the next is committed after it, so that keys ascend. */
+  /** The last write of an import: the next write is committed after it, so that keys ascend. */
   #bulk: Promise<void> = Promise.resolve();
-  /** The {@link versionProperty} at which the names in its directory were durable. */
+  /** The {@link versionProperty} at which the names in the database's directory were durable. */
   #namedVersion = '';
   readonly #space: SpaceReclaimer;
   readonly #values = new BulkValues();
   #closed: Promise<void> | null = null;
   #foundFull = false;
-  /** A close ends all of them, and the package hangs if one is ended twice. */
+  /**
+   * Closing the database ends all iterators, and the package hangs if an iterator is ended twice.
+   */
   #hasEndedIterators = false;
 
   constructor(db: RocksDb, { path, release }: { path: string; release: () => Promise<void> }) {
@@ -151,7 +153,7 @@ class RocksDbStore implements ChunkStore {
     const entriesOnly = write.remove === undefined && write.records.size === 0;
     if (write.durable || !entriesOnly) return this.#writeWhole(write);
     const { made, release } = this.#values.of(write.chunks);
-    // Nothing of it counts before the next durable write.
+    // Nothing of this write counts before the next durable write.
     this.#bulk = Promise.allSettled([made, this.#bulk]).then(async () => {
       const committed = this.#commit((await made).map(putOf), { sync: false });
       release();
@@ -192,7 +194,10 @@ class RocksDbStore implements ChunkStore {
     return { ...chunk, number: numberOf(value) };
   }
 
-  /** Runs after a sync, which counts only if a later opening can find the synced log. */
+  /**
+   * Makes a new log's name durable. This runs after a sync, which counts only if a later opening
+   * can find the synced log.
+   */
   async #nameLog(): Promise<void> {
     const version = this.#db.getProperty(versionProperty);
     if (version === this.#namedVersion) return;
@@ -200,7 +205,10 @@ class RocksDbStore implements ChunkStore {
     this.#namedVersion = version;
   }
 
-  /** A batch must hold something to be synced: the last chunk as it is, or the format record. */
+  /**
+   * Returns a write that changes nothing, because an empty batch is not synced. It puts the last
+   * chunk again, or else the format record.
+   */
   async #lastAgain(): Promise<BatchOperation[]> {
     const lastChunk = { ...chunkRange(0n, beyondIndexes), reverse: true, limit: 1 };
     for (const range of [lastChunk, recordRange]) {
@@ -211,14 +219,17 @@ class RocksDbStore implements ChunkStore {
     return [];
   }
 
-  /** Its bytes are copied at once, and freed with the write. A chained batch would wait for V8. */
+  /**
+   * Writes one batch. The batch's bytes are copied at once, and freed with the write. A chained
+   * batch would wait for V8.
+   */
   async #commit(operations: readonly BatchOperation[], options: { sync: boolean }): Promise<void> {
     const error = await new Promise<Error | null | undefined>((resolve) => {
       this.#db.batch(operations, options, resolve);
     });
     if (!error) return;
     this.#foundFull ||= error.message.includes('No space');
-    // If that fails too, the next opening may refuse the log after a power loss.
+    // If this sync fails too, the next opening may refuse the log after a power loss.
     await syncLogs(this.#path).catch(() => {});
     throw storeError(error, 'write', this.#path);
   }
@@ -314,7 +325,10 @@ class RocksDbStore implements ChunkStore {
     await closeDatabase(this.#db, this.#path);
   }
 
-  /** Deletions of the keys present: the batch stays as small as what it removes. */
+  /**
+   * Returns a deletion for each key that is present, so that the batch is no larger than what it
+   * removes.
+   */
   async #removals(remove: { from: bigint; to: bigint }): Promise<BatchOperation[]> {
     if (remove.from > remove.to) return [];
     const range = { ...chunkRange(remove.from, remove.to), values: false };

@@ -54,7 +54,7 @@ export const boltDatabase: ExternalDatabase = {
       if (plan?.provesInFileOrder !== true) return null;
       return compareSummaries(a, new SummaryWalk(b.file, pace, plan), pace);
     });
-    // Both are opened again, because an audit cannot continue after it has thrown.
+    // Both files are opened again, because an audit cannot continue after it has thrown.
     return proven ?? withBoth(compareByKey);
   },
   rewriteWork: ({ files, path }) => withBoltFile(files, path, planReads),
@@ -74,7 +74,10 @@ function forProof<Result>(
   return withBoltFile(files, path, async (file) => read(await sideOf(file, isCopy)));
 }
 
-/** Null unless they are proven equal. A walk by key then decides, and names any damage. */
+/**
+ * Returns the digest if the summaries prove the files equal, and otherwise null. A walk by key then
+ * decides, and names any damage.
+ */
 async function compareSummaries(
   a: Side,
   other: SummaryWalk,
@@ -108,7 +111,7 @@ async function compareByKey(a: Side, b: Side, pace: Pace): Promise<DatabaseDiges
   return digest;
 }
 
-/** Runs both at once, and ends both if one fails. `pace` gets one call at a time. */
+/** Digests both sides at once, and ends both if either fails. `pace` gets one call at a time. */
 async function equalDigest(
   sides: readonly ((pace: Pace) => Promise<DatabaseDigest>)[],
   pace: Pace,
@@ -126,10 +129,13 @@ async function equalDigest(
   return one !== undefined && one.digest === other?.digest ? one : null;
 }
 
-/** With larger parts, the agent would exceed 250 MB. */
+/** The memory for sorting. With more, the agent would exceed 250 MB. */
 const sortingBytes = 16 * 1024 * 1024;
 
-/** False if the file is to be read by key instead. The target is then empty. */
+/**
+ * Rewrites the file by reading it in file order. Returns false if the file must be read by key
+ * instead. The target is then empty.
+ */
 async function rewriteSorted(
   file: BoltFile,
   how: { files: FileLayer; pace: Pace; target: FileHandle; hasRoom: ScratchRoom },

@@ -30,11 +30,11 @@ export interface Summaries {
 export const summaryHash = 'sha256';
 export const hashBytes = 16;
 
-/** A BucketWalk. */
+/** The part of a BucketWalk that this file needs. */
 interface Walk {
   readonly file: BoltFile;
   leaves(bucket: Bucket): AsyncIterable<readonly TreePage[]>;
-  /** Only a SummaryWalk has it. */
+  /** Only a SummaryWalk has this method. */
   summaries?(bucket: Bucket): AsyncIterable<Summaries | TreePage> | null;
 }
 
@@ -70,7 +70,7 @@ export function roomForKeys({ count, used }: TreePage): number {
 /**
  * Writes a leaf's part of the stream, and returns its end, or null if the leaf holds a bucket. The
  * leaf is first copied behind that part, because a copy within one buffer needs no view.
- * @param leaf whose items do not overlap
+ * @param leaf a leaf whose items do not overlap
  */
 export function writeKeys(leaf: TreePage, target: Buffer, start: number): number | null {
   const { bytes, count, used } = leaf;
@@ -103,7 +103,10 @@ class Contents {
     this.#walk = walk;
   }
 
-  /** No piece is empty. Each is valid until the one after the next is requested. */
+  /**
+   * Yields the stream in pieces, none of which is empty. A piece is valid until two more have been
+   * requested.
+   */
   async *pieces(): AsyncGenerator<Piece, void> {
     yield* this.#ofBucket(await this.#walk.file.rootBucket());
     yield this.#take();
@@ -123,7 +126,10 @@ class Contents {
     }
   }
 
-  /** Adds leaves until the piece is full, or one is large or holds a bucket. Returns the next. */
+  /**
+   * Adds leaves until the piece is full, or a leaf is large or holds a bucket. Returns the index of
+   * the next leaf.
+   */
   #addLeaves(leaves: readonly TreePage[], first: number): number {
     let next = first;
     for (; next < leaves.length && this.#used < pieceBytes; next += 1) {
@@ -216,7 +222,7 @@ class Expected {
   readonly #piece: Piece;
   /** The next byte, or the next summary. */
   #next = 0;
-  /** Of a summary whose bytes come in several parts. */
+  /** The partial hash of a summary whose bytes come in several parts. */
   #begun: { readonly hash: Hash; left: number } | null = null;
 
   constructor(piece: Piece) {
@@ -259,8 +265,8 @@ class Expected {
 }
 
 /**
- * Compares all contents of both files, and hashes only one. Returns their digest, or null if they
- * differ.
+ * Compares all contents of both files, and hashes only one of the files. Returns their digest, or
+ * null if they differ.
  * @param other may be a SummaryWalk
  */
 export async function compareContents(one: Walk, other: Walk): Promise<DatabaseDigest | null> {

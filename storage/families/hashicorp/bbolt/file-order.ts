@@ -4,13 +4,13 @@ import type { PageReader } from './page-reader.ts';
 import { childOf, type TreePage } from './pages.ts';
 import { leavesPerPass } from './read-plan.ts';
 
-/** More than libuv has threads for. */
+/** How many branches are read at once. That is more reads than libuv has threads. */
 const branchesAtOnce = 16;
 
 export type NodeReader = Pick<PageReader, 'node' | 'damaged'>;
 
 interface Descent {
-  /** Takes each branch before its children. Leaves have height 0. */
+  /** Called for each branch before its children. Leaves have height 0. */
   readonly seen: (branch: TreePage, height: number) => void;
   readonly pace: Pace;
 }
@@ -47,7 +47,7 @@ export function childrenOf(branch: TreePage): number[] {
 }
 
 /**
- * As {@link PageReader.leaves}, with the place of each leaf in `pages`.
+ * As {@link PageReader.leaves}, with the index of each leaf in `pages`.
  * @param pages at most {@link leavesPerPass}
  */
 export async function* inFileOrder(

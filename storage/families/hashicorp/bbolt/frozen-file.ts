@@ -53,7 +53,10 @@ export async function frozenView(
   throw new Error(`${path} changed during each of ${attempts} reads`);
 }
 
-/** Listing the buckets reads their left edges. The later reader finds real damage again. */
+/**
+ * Reads the pages at the edges of the trees. Listing the buckets reads their left edges. Corruption
+ * is ignored here, because the later reader finds real damage again.
+ */
 async function readEdges(file: BoltFile, withFreelist: boolean): Promise<void> {
   try {
     for (const bucket of (await file.buckets()).values()) await file.lastLeaf(bucket);
@@ -67,7 +70,10 @@ async function readEdges(file: BoltFile, withFreelist: boolean): Promise<void> {
 
 const readOnly = () => Promise.reject(new Error('the file is open for reading only'));
 
-/** Reads synchronously and keeps the bytes. After {@link freeze}, they hide those of the file. */
+/**
+ * Reads synchronously and keeps the bytes. After {@link freeze}, reads return the kept bytes
+ * instead of the file's.
+ */
 class FrozenFile implements FileHandle {
   readonly write = readOnly;
   readonly truncate = readOnly;

@@ -1,7 +1,8 @@
 /**
  * The hash that stands for a leaf in a proof. It is the hash of the leaf's part of the contents
- * (contents.ts), XORed with that of its first key. The proof XORs it with the hash of the key that
- * the parent has for the leaf, so the result matches the copy only if both keys are the same.
+ * (contents.ts), XORed with the hash of the leaf's first key. The proof XORs it with the hash of
+ * the key that the parent has for the leaf, so the result matches the copy only if both keys are
+ * the same.
  */
 import { hash } from 'node:crypto';
 
@@ -9,7 +10,10 @@ import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import { hashBytes, roomForKeys, summaryHash, writeKeys } from './contents.ts';
 import { keyBytes, keyStart, type TreePage } from './pages.ts';
 
-/** A leaf that needs more has few items, so a second read of it costs little for each byte. */
+/**
+ * The largest part that is summarized. A leaf that needs more has few items, so a second read of
+ * the leaf costs little for each byte.
+ */
 const partBytes = 1024 * 1024;
 
 export class LeafSummarizer {
@@ -18,7 +22,7 @@ export class LeafSummarizer {
   /**
    * XORs the leaf's hash into `target`, and returns the length of its part. A large leaf, or one
    * with a bucket, has no summary: `target` is unchanged, and the result is 0.
-   * @param leaf which has items that do not overlap
+   * @param leaf a leaf whose items do not overlap
    */
   add(leaf: TreePage, target: Buffer, at: number): number {
     const size = roomForKeys(leaf) > partBytes ? null : writeKeys(leaf, this.#part, 0);

@@ -1,9 +1,9 @@
 /**
  * Measures what any bbolt file would take after a rewrite, by reading every page in use. A sample
  * would miss a few large values, and Vault stores no list of free pages. The file may be in use: at
- * a page that has been reused since its parent was read, the walk continues from the newest root.
- * A root has no parent to check it against. Only those of the top buckets, which are all that Vault
- * and raft-boltdb have, are safe from reuse (frozen-file.ts).
+ * a page that has been reused since its parent was read, the walk continues from the newest root. A
+ * root has no parent to check it against. Only the roots of the top buckets, which are all that
+ * Vault and raft-boltdb have, are safe from reuse (frozen-file.ts).
  */
 import { hasCode } from '../../../../core/errors.ts';
 import type { DatabaseSpace } from '../../../external-database.ts';
@@ -14,7 +14,7 @@ import type { PageList } from './page-list.ts';
 import { compactLeaves, itemsOf, treeBytes } from './page-writer.ts';
 import { childOf, itemsIn, keyOf, readPageId, type Item, type TreePage } from './pages.ts';
 
-/** Of reading on from the same key. */
+/** How often the walk tries to continue reading from the same key. */
 const attempts = 20;
 
 /** Two meta pages and the list of free pages. */
@@ -33,19 +33,25 @@ export async function measureBolt(file: BoltFile, list?: PageList): Promise<Data
   return spaceOf(await measurePages(file, list));
 }
 
-/** From the bytes after a rewrite, and those of today's leaves. */
+/**
+ * Computes the space from the bytes after a rewrite (`packed`) and the bytes of the present leaves
+ * (`inUse`).
+ */
 export function spaceOf({ packed, inUse }: { packed: number; inUse: number }): DatabaseSpace {
   // bbolt splits a full page in half, so writes at most double the packed pages.
   return { liveBytes: packed, refilledBytes: Math.max(0, Math.min(packed, inUse - packed)) };
 }
 
-/** About the bytes of the pages that are not free. @throws `data.corrupt` */
+/**
+ * Estimates the bytes of the pages that are not free.
+ * @throws `data.corrupt`
+ */
 export async function occupiedBytes(file: BoltFile): Promise<number> {
   const { inUse } = await measurePages(file);
   return Math.ceil(inUse * (1 + branchShare)) + fixedPages * file.meta.pageSize;
 }
 
-/** The bytes after a rewrite, and those of today's leaves. */
+/** Returns the bytes after a rewrite (`packed`) and the bytes of the present leaves (`inUse`). */
 async function measurePages(
   file: BoltFile,
   list?: PageList,
@@ -56,7 +62,7 @@ async function measurePages(
     if (names.length >= maxBucketDepth || (pagesLeft -= 1) < 0) {
       throw file.pages.damaged(0, 'its buckets are nested too deep, or share pages');
     }
-    // Its root may be nearly empty.
+    // Add a page for the bucket's root, which may be nearly empty.
     packed += pageSize;
     for await (const { items, pages } of groupsOf(file, names, list)) {
       packed += treeBytes(itemsOf(items), { ...compactLeaves, pageSize });
@@ -73,7 +79,10 @@ export function hasOwnPages({ isBucket, value }: Item): boolean {
   return isBucket === true && value.length >= 8 && readPageId(value, 0) !== 0;
 }
 
-/** Each item of a bucket once. @param names of the buckets that lead to it */
+/**
+ * Yields each item of a bucket once.
+ * @param names the names of the buckets that lead to this bucket
+ */
 async function* groupsOf(
   { handle, pages: { path } }: BoltFile,
   names: readonly string[],

@@ -1,10 +1,12 @@
 /**
- * What a read of a running server's file has found in each page, so that the proof need not read
- * the stopped file (EQ-3). It has each branch, and the summary of each leaf (leaf-summary.ts).
+ * Records what a read of a running server's file has found in each page, so that the proof need not
+ * read the stopped file (EQ-3). The list has each branch, and the summary of each leaf
+ * (leaf-summary.ts).
  *
  * The copy is made from a second read, and marks the pages whose checksum is still the same. The
  * proof compares the copy with the summaries of those pages, and reads all others again. The
- * checksum only saves that read. If it matched by chance, the copy would differ from the summary.
+ * checksum only saves that read. If the checksum matched by chance, the copy would differ from the
+ * summary.
  */
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import { crc32c } from '../../../bulk/native-packages.ts';
@@ -18,14 +20,16 @@ import { hasOverlappingItems, type TreePage } from './pages.ts';
 /** These limit the list to about 45 MB. The proof reads the pages that do not fit. */
 const [maxNodes, maxBranchBytes] = [2 ** 20, 16 * 2 ** 20];
 
-/** How the copy has found a page. A page that has differed once stays so. */
+/** What the copy's read has found in a page. A page that has differed once stays `different`. */
 const Found = { never: 0, same: 1, different: 2 } as const;
 
-/** The columns are by slot. The slot 0 stands for a page that is not listed. */
+/**
+ * Builds the table, whose columns are indexed by slot. Slot 0 stands for a page that is not listed.
+ */
 function tableFor(pages: number) {
   const rows = Math.min(maxNodes, pages);
   return {
-    /** By page. */
+    /** The slot of each page. */
     slots: new Uint32Array(pages),
     checksums: new Uint32Array(rows),
     sizes: new Uint32Array(rows),
@@ -41,7 +45,7 @@ export class PageList {
   readonly #branches = new Map<number, TreePage>();
   #branchBytes = 0;
   readonly #summarizer = new LeafSummarizer();
-  /** That of the stopped file, before the copy began to read it. */
+  /** The version of the stopped file, before the copy began to read the file. */
   #version: string | null = null;
 
   /** Lists the nodes that are read from `file`. Only the first content of a page is kept. */
@@ -68,7 +72,7 @@ export class PageList {
     };
   }
 
-  /** Whether a copy has read this file, and the file has not changed since that began. */
+  /** Whether a copy has read this file, and the file has not changed since the copy began. */
   async isConfirmedFor(given: DatabaseFile): Promise<boolean> {
     return this.#version !== null && this.#version === (await versionOf(given));
   }
@@ -122,7 +126,10 @@ function checksumOf({ bytes, start, used }: TreePage): number {
   return crc32c(new Uint8Array(bytes.buffer, bytes.byteOffset + start, used));
 }
 
-/** Null if the file layer could not show a change. */
+/**
+ * Returns a text that changes whenever the file does. Null if the file layer could not show a
+ * change.
+ */
 async function versionOf({ files, path }: DatabaseFile): Promise<string | null> {
   const found = await files.stat(path);
   if (found?.changedNs === undefined) return null;

@@ -1,12 +1,12 @@
 /**
  * A walk for a proof, which gives only the length and the hash of each leaf's part of the contents
- * (leaf-summary.ts). It takes those of large buckets from a list of pages (page-list.ts), and reads
- * the other leaves in the order of the file.
+ * (leaf-summary.ts). The walk takes the summaries of large buckets from a list of pages
+ * (page-list.ts), and reads the other leaves in the order of the file.
  *
- * That suffices to compare the file with one that is read by key. If their contents are equal, the
- * keys of both ascend. A search then finds every key, because each key of a branch must be the
- * first key of its child. bbolt writes them so. Any other tree differs or throws `data.corrupt`,
- * even if a walk by key would accept it.
+ * That suffices to compare the file with another file that is read by key. If their contents are
+ * equal, the keys of both ascend. A search then finds every key, because each key of a branch must
+ * be the first key of its child. bbolt always writes its branches that way. Any other tree differs
+ * or throws `data.corrupt`, even if a walk by key would accept it.
  */
 import type { Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
@@ -20,13 +20,16 @@ import { leavesPerPass, minSortedHeight } from './read-plan.ts';
 
 interface Reading {
   readonly gap: number;
-  /** It must be confirmed for this file. */
+  /** The list must be confirmed for this file. */
   readonly list?: PageList | undefined;
 }
 
 export class SummaryWalk extends BucketWalk {
   readonly #how: Reading;
-  /** By place. Until a leaf is added, it has the hash of its key in its parent. */
+  /**
+   * The leaves' hashes, by index. Until a leaf is added, its entry is the hash of the key that its
+   * parent has for it.
+   */
   readonly #hashes: Buffer;
   readonly #perPass: number;
   /** The hashes serve one bucket at a time. */
@@ -36,12 +39,15 @@ export class SummaryWalk extends BucketWalk {
   constructor(file: BoltFile, pace: Pace, how: Reading) {
     super(file, pace);
     this.#how = how;
-    // Even a damaged branch fits.
+    // Even the children of a damaged branch fit into one pass.
     this.#perPass = Math.min(leavesPerPass, file.pages.pages + 0xffff);
     this.#hashes = Buffer.alloc(this.#perPass * hashBytes);
   }
 
-  /** A large leaf, or one with a bucket, comes whole. Null if the bucket is to be read by key. */
+  /**
+   * Yields a bucket's summaries. A large leaf, or a leaf with a bucket, is yielded whole. Null if
+   * the bucket is to be read by key.
+   */
   summaries(bucket: Bucket): AsyncIterable<Summaries | TreePage> | null {
     if (this.#isBusy || 'leaf' in bucket || bucket.height < minSortedHeight) return null;
     return this.#ofTree(bucket);
@@ -90,7 +96,7 @@ export class SummaryWalk extends BucketWalk {
     }
   }
 
-  /** By place, the length of each leaf's part, or 0 if it comes whole. */
+  /** Returns, by index, the length of each leaf's part, or 0 for a leaf that is yielded whole. */
   async #summarizeAll(pages: readonly number[]): Promise<Uint32Array> {
     const sizes = new Uint32Array(pages.length);
     const unlisted: number[] = [];
