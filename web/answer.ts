@@ -1,4 +1,4 @@
-/** What is asked for once, or again and again while the tab is visible. */
+/** Fetches data once, or repeatedly while the tab is visible. */
 import { useEffect, useRef, useState } from 'preact/hooks';
 
 import { change, newKey, Refusal, refusalOf } from './api.ts';
@@ -8,22 +8,24 @@ import { repeatWhileVisible } from './visibility.ts';
 export interface Answer<Data> {
   /** The last answer. It stays while a later request fails, and the page then says its age. */
   readonly data: Data | null;
-  /** Why there is none. */
+  /** Why there is no answer. */
   readonly refusal: Refusal | null;
-  /** When the request began that has no answer yet; null between two requests. */
+  /** When the pending request began; null between two requests. */
   readonly askedMs: number | null;
   /** Asks again at once. */
   readonly again: () => void;
 }
 
 interface Asking extends Pick<SourceState, 'name' | 'isAside'> {
-  /** What the answer is about; another one is asked for anew. */
+  /** The subject of the answer. When the subject changes, the data is requested again. */
   readonly about?: string;
-  /** Absent: once it is answered. */
+  /** The polling interval. If absent, the requests end with the first answer. */
   readonly everyMs?: number;
 }
 
-/** After an answer that may be another one by then, such as that of a busy machine. */
+/**
+ * The delay before a retry after a refusal that may be temporary, such as that of a busy machine.
+ */
 const retryMs = 3_000;
 
 export function useAnswer<Data>(ask: () => Promise<Data>, asking: Asking): Answer<Data> {
@@ -69,7 +71,7 @@ export interface Task<Data> {
   readonly run: (work: () => Promise<Data>) => void;
 }
 
-/** What a button asks for. */
+/** Runs the request of a button, and keeps the request's state. */
 export function useTask<Data>(): Task<Data> {
   const idle = { data: null, refusal: null, isRunning: false };
   const [state, setState] = useState<Omit<Task<Data>, 'run'>>(idle);
@@ -85,8 +87,8 @@ export function useTask<Data>(): Task<Data> {
 
 /**
  * Sends a change, and sends it again after a failure. The key stays while no answer has come, so
- * that the change counts once. After an answer it is new, or the server would repeat that answer.
- * A changed request gets a new one too, because the server would refuse it.
+ * that the change counts once. After an answer the key is replaced, or the server would repeat that
+ * answer. A changed request gets a new key too, because the server would refuse the old key.
  */
 export function useChange() {
   const key = useRef(newKey());

@@ -1,4 +1,4 @@
-/** Where the page is, by what stands behind `#` in its address: `#/clusters/kv`. */
+/** The page's current route, from the URL fragment, such as `#/clusters/kv`. */
 import { signal } from '@preact/signals';
 
 export type RunKind = 'fleet' | 'cluster' | 'replica';
@@ -35,7 +35,7 @@ addEventListener('hashchange', () => {
   scrollTo(0, 0);
 });
 
-/** Of what the API calls `replica`, `kv/n1`. */
+/** Builds the link to a run's screen. A replica's name has the form `kv/n1`. */
 export function linkTo(kind: RunKind, name: string): string {
   return `#/${kind}s/${name.split('/').map(encodeURIComponent).join('/')}`;
 }
@@ -48,7 +48,7 @@ function routeOf(hash: string): Route {
   const [path = '', query = ''] = hash.split('?');
   const [first = '', ...names] = path.replace(/^#\/?/, '').split('/').map(decoded);
   const [name = '', member = ''] = names;
-  // A token stands there for a moment only (session.ts).
+  // A token is in the fragment only for a moment (session.ts).
   if (first === '' || first.startsWith('token=')) return { page: 'overview' };
   if (first === 'fleets' && name !== '') return { page: 'fleet', name };
   if (first === 'clusters' && name !== '') return { page: 'cluster', name };

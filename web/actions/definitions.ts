@@ -1,4 +1,7 @@
-/** What may be requested of a migration or rollout: what it does, who may, and by which command. */
+/**
+ * The actions that a person may request of a migration or rollout, each with its effect, its role
+ * and its command.
+ */
 import type { ComponentChildren } from 'preact';
 
 import {
@@ -21,23 +24,25 @@ export interface Subject {
   readonly kind: SubjectKind;
   /** The fleet, cluster or replica, such as `prod`, `kv`, `kv/n1`. */
   readonly name: string;
-  /** The run that is shown. A request with it reaches no later run of this name. */
+  /**
+   * The id of the run that is shown. A request with this id reaches no later run of the same name.
+   */
   readonly id?: string | null | undefined;
 }
 
 interface Named {
   /** The members or clusters of a finalize. */
   readonly only?: readonly string[];
-  /** Of a fleet's approval. */
+  /** The wave of a fleet's approval. */
   readonly wave?: string;
 }
 
 /** What the person fills in. */
 export interface Given {
   readonly reason: string;
-  /** Bytes per second; null: no limit. */
+  /** Bytes per second. Null means no limit. */
   readonly rate: number | null;
-  /** A member, or a cluster; empty: all. */
+  /** A member or a cluster. Empty means all. */
   readonly part: string;
   /** The proof that a replica's status shows. */
   readonly proof: { readonly digest: string; readonly generation: number } | null;
@@ -47,9 +52,9 @@ export interface Given {
 
 export interface ActionContext extends KnownRun {
   readonly subject: Subject;
-  /** From where to where it migrates, and its policy. */
+  /** The run's source, target and policy. */
   readonly goal?: GoalShown;
-  /** The command that lets it continue, as in its view. */
+  /** The command that lets the run continue, as the run's view gives it. */
   readonly next?: string | null;
   /** Why a hold would delay the effect of this action; null if none would. */
   readonly whyWaits?: (action: string) => string | null;
@@ -57,9 +62,9 @@ export interface ActionContext extends KnownRun {
   readonly parts?: Readonly<Record<string, readonly string[]>>;
   /** Whether there are more parts than the page knows by name. */
   readonly hasMoreParts?: boolean;
-  /** By action: the members or clusters that it concerns. */
+  /** By action: the members or clusters that the action concerns. */
   readonly concerns?: Readonly<Record<string, ComponentChildren>>;
-  /** By action: the same for its request. */
+  /** By action: the members, clusters or wave that the action's request names. */
   readonly named?: Readonly<Record<string, Named>>;
   readonly proof?: Given['proof'];
   /** What a finalize moves aside, as the page knows it. */
@@ -68,18 +73,18 @@ export interface ActionContext extends KnownRun {
 
 interface Wording {
   readonly label: string;
-  /** What it does. */
+  /** What the action does. */
   readonly says: string;
-  /** The same under a policy that deletes the sources. */
+  /** What the action does under a policy that deletes the sources. */
   readonly saysIfDeleting?: string;
   /** What the dialog asks for besides the reason. */
   readonly asks?: 'rate' | 'part' | 'part-or-all';
   readonly reason?: 'required';
-  /** What will be lost: it cannot be undone, so the name has to be typed. */
+  /** What the action loses. Such an action cannot be undone, so the person has to type the name. */
   readonly loses?: string;
   /** The most likely next step. */
   readonly isMain?: true;
-  /** It interrupts, reverts or ends what is running. */
+  /** The action interrupts, reverts or ends what is running. */
   readonly isDangerous?: true;
 }
 

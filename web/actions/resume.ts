@@ -11,7 +11,9 @@ import { abandonsToUndo, type Situation } from '../../core/situation/situation.t
 import { requestOf, type Action, type Given, type Subject } from './definitions.ts';
 
 interface ShownResume {
-  /** The run that it is sent to, which may be above or below the one on the screen. */
+  /**
+   * The run that the resume is sent to, which may be a parent or a part of the run on the screen.
+   */
   readonly subject: Subject;
   readonly action: Action;
   readonly command: string;
@@ -53,7 +55,10 @@ export function shownResume(shown: Subject, plain: Action, situation: Situation)
   };
 }
 
-/** A fleet and its clusters share one id, which is a part of their members' ids. */
+/**
+ * Builds the subject of a parent or a part of the shown run. A fleet and its clusters share one id,
+ * which is a part of their members' ids.
+ */
 function relatedSubject(shown: Subject, workflowId: string): Subject {
   const [kind, ...names] = workflowId.split('/');
   const rolloutId = shown.kind === 'replica' ? rolloutIdOf(shown.id ?? '') : shown.id;

@@ -4,7 +4,7 @@ import type { RunView } from '../../core/view/run-view.ts';
 import type { Live } from '../live.ts';
 import type { ActionContext, Subject } from './definitions.ts';
 
-/** These need no workflow that answers, and do no harm in any state (OPS-20). */
+/** The actions that need no answering workflow, and do no harm in any state (OPS-20). */
 export const holdActions: readonly string[] = ['pause', 'stop'];
 
 export function runContext(

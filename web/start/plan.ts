@@ -19,18 +19,18 @@ export type MemberPlan = Schemas['ClusterPlan']['members'][number];
 
 export interface CheckedCluster extends WithFreezes {
   readonly cluster: string;
-  /** In the order of their migration. */
+  /** The members, in the order of their migration. */
   readonly members: readonly MemberPlan[];
-  /** About the Raft group. */
+  /** The refusals that concern the Raft group. */
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
-  /** The id of another rollout that has the cluster now. */
+  /** The id of another rollout that is migrating the cluster now. */
   readonly inTheWay?: string | undefined;
 }
 
 export interface Plan extends WithFreezes {
   readonly checked: readonly CheckedCluster[];
-  /** Of a fleet or a schedule. */
+  /** The waves of a fleet or a schedule. */
   readonly waves: readonly { readonly name: string; readonly clusters: readonly string[] }[];
   /** Clusters beyond the last wave, which are not migrated. */
   readonly left: readonly string[];
@@ -39,7 +39,7 @@ export interface Plan extends WithFreezes {
   readonly times: Pick<SchedulePlan, 'next' | 'notes' | 'differences'> | null;
 }
 
-/** The first clusters of a fleet that are checked. Each of their members reads its whole log. */
+/** How many of a fleet's first clusters are checked. Each of their members reads its whole log. */
 const checkedOfFleet = 3;
 
 async function resultOf<Result>(path: string, body: object): Promise<Result> {
@@ -118,7 +118,7 @@ export async function check(draft: Draft, cluster: string): Promise<CheckedClust
   };
 }
 
-/** The plan with the freezes that the page knows now, because it may be open for hours. */
+/** The plan with the freezes that the page knows now, because the plan may be open for hours. */
 export function withPresentFreezes(
   { freezes: planned = [], ...plan }: Plan,
   known: { readonly freezes: readonly Freeze[] | null; readonly clusters: readonly Cluster[] },
