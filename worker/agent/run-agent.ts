@@ -25,22 +25,24 @@ export interface AgentRun {
   readonly log: Log;
   /** Where health and metrics are served. */
   readonly listen?: Listen | undefined;
-  /** The same on 127.0.0.1. */
+  /** The port on 127.0.0.1 where health and metrics are served. */
   readonly metricsPort?: number | undefined;
-  /** It waits for Temporal instead of failing. */
+  /** If true, the agent waits for Temporal instead of failing. */
   readonly wait?: boolean | undefined;
   /** Why the previous agent exited, if their common parent knows. */
   readonly endedBefore?: string;
-  /** Its token is the operator's own, as with `migrate`, and must not be renewed. */
+  /** The agent's token is the operator's own, as with `migrate`, and must not be renewed. */
   readonly borrowsToken?: boolean;
 }
 
 /**
- * Resolves once it has drained. If a worker fails, it reconnects for as long as that takes.
+ * Runs the agent, and resolves once the agent has drained. If a worker fails, the agent reconnects
+ * for as long as that takes.
  * @param onReady is called when the agent is ready, with a function that stops it
  */
 export async function runAgent(run: AgentRun, onReady: (stop: () => void) => void): Promise<void> {
-  // Before Temporal's threads start, because each keeps the heap that it has first used.
+  // Do this before Temporal's threads start, because each thread keeps the heap that it has first
+  // used.
   shareNativeHeaps();
   const { config, target, log } = run;
   const { host, stateDir } = config;
@@ -50,7 +52,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   else if (enforce) log(noKeysText(host), { code: 'order.no-keys' }, 'warn');
   const context = await agentContext(config, log);
   collectDuringBulkWork();
-  // Before the connection, because Temporal may be the part that is gone.
+  // Start watching before connecting, because Temporal may be the part that is gone.
   void watchForSilence(context);
   const endRenewal = run.borrowsToken === true ? null : renewTokens(config, log);
   const health = await serveHealth(run);
@@ -71,7 +73,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   const reconnect = async (): Promise<void> => {
     const old = connection;
     connection = await connectWorker(target, log);
-    // A worker that could not drain still holds it.
+    // A worker that could not drain still holds the old connection, so the close may fail.
     await old.close().catch(() => {});
     workers = await workersOn(connection, 'the agent has reconnected');
     log('the agent has reconnected');

@@ -43,9 +43,9 @@ const signalBatches = 8;
 const signalPollers = { type: 'simple-maximum', maximum: 2 } as const;
 
 export interface ControlWorker {
-  /** Resolves when it has drained; rejects when it failed. */
+  /** Resolves when the worker has drained, and rejects if the worker fails. */
   run(): Promise<void>;
-  /** Resolves once it has tried to hand over the runs that were open at its start. */
+  /** Resolves once the worker has tried to hand over the runs that were open at its start. */
   readonly handedOver: Promise<void>;
   shutdown(): void;
 }
@@ -59,7 +59,7 @@ export async function createControlWorker(options: {
    * long, and no run is handed over.
    */
   readonly address?: string;
-  /** Has the machines' public keys. Without them, a signed rollout waits. */
+  /** The directory with the machines' public keys. Without them, a signed rollout waits. */
   readonly keyDir?: string | undefined;
   /** The installation has no control store, so no migration waits for one. */
   readonly isStoreless?: boolean;

@@ -1,7 +1,8 @@
 /**
- * Wakes the runs that wait for a freeze when it is lifted, which takes only the control store
- * (OPS-21). Each store worker remembers the runs to which it has named a freeze. A run that it
- * forgets or misses still asks by itself, at most five minutes later (hold-check.ts).
+ * Wakes the runs that wait for a freeze when the freeze is lifted, because a lift changes only the
+ * control store (OPS-21). Each store worker remembers the runs to which it has named a freeze. A
+ * run that a worker forgets or misses still asks by itself, at most five minutes later
+ * (hold-check.ts).
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -20,7 +21,7 @@ export class FrozenRuns {
   /** By workflow, the ids of the freezes in its last answer. */
   readonly #named = new Map<string, readonly string[]>();
 
-  /** The same activities, whose answers are noted. */
+  /** Wraps the activities so that the freezes in their answers are recorded. */
   noting<Activities extends Pick<StoreActivities, 'recallRun'>>(given: Activities): Activities {
     const recallRun: StoreActivities['recallRun'] = async (request) => {
       const answer = await given.recallRun(request);

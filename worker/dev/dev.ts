@@ -28,7 +28,7 @@ import { endLeftServer, isFreePort } from './temporal-server.ts';
 export interface DevEnvironment extends TemporalTarget {
   /** Where the web UI is; null for a server that somebody else runs. */
   readonly uiUrl: string | null;
-  /** The control plane's key directory, which may be one that it has made for itself. */
+  /** The control plane's key directory, which `dev` may have created for itself. */
   readonly keyDir: string | undefined;
   /** The current agent's pid. The agent is restarted if it exits unexpectedly. */
   readonly agentPid: () => number | undefined;
@@ -48,7 +48,9 @@ export interface DevOptions {
   /** Defaults to free ports. */
   readonly port?: number;
   readonly uiPort?: number;
-  /** Awaited before any worker polls, with the directory of the keys that it has made, if any. */
+  /**
+   * Awaited before any worker polls, with the directory of the keys that `dev` has created, if any.
+   */
   readonly onServer?: (server: TemporalTarget, ownKeyDir: string | undefined) => unknown;
   /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
@@ -56,7 +58,9 @@ export interface DevOptions {
   readonly onAgentEnd?: (end: AgentEnd) => void;
 }
 
-/** Its store is in the agent's state directory. */
+/**
+ * The default configuration of the control plane, whose store is in the agent's state directory.
+ */
 export function devControlConfig({ stateDir }: AgentConfig): ControlConfig {
   return controlConfigSchema.parse({ controlDir: join(stateDir, 'control') });
 }
@@ -93,7 +97,10 @@ export async function startDev(options: DevOptions): Promise<DevEnvironment> {
   }
 }
 
-/** Null if either configuration has its own setting for keys. */
+/**
+ * Adds the keys of `dev` to both configurations. Null if either configuration has its own setting
+ * for keys.
+ */
 async function withOwnKeys({
   config,
   control = devControlConfig(config),
@@ -121,7 +128,7 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
   const runs = [control.run(), store.run()];
   const ended = Promise.all(runs).then(() => {});
   const endedOrFailed = Promise.race([ended, server.failed]);
-  // Its user may have something else to start first.
+  // The caller may not await this promise yet, because it may have something else to start first.
   endedOrFailed.catch(() => {});
   // `migrate` reads its rollout's status next, which a run of an earlier release cannot report.
   await Promise.race([control.handedOver, endedOrFailed.catch(() => {})]);
@@ -137,7 +144,7 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
       store.shutdown();
       await agent?.stop();
       await Promise.allSettled(runs);
-      // A worker that could not drain still holds it.
+      // A worker that could not drain still holds the connection, so the close may fail.
       await connection.close().catch(() => {});
     },
   };

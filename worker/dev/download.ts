@@ -60,7 +60,8 @@ export async function download(url: string, options: DownloadOptions): Promise<B
 }
 
 async function agentFor(given: string, env: NodeJS.ProcessEnv): Promise<Dispatcher> {
-  // Few commands download, and loading it replaces the dispatcher of Node's own `fetch`.
+  // `undici` is loaded late, because few commands download, and loading it replaces the dispatcher
+  // of Node's own `fetch`.
   const { EnvHttpProxyAgent, interceptors, Pool } = await import('undici');
   const proxy = given === '' || given.includes('://') ? given : `http://${given}`;
   return new EnvHttpProxyAgent({

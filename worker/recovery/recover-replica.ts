@@ -2,8 +2,8 @@
  * Finishes an interrupted migration on the machine itself while Temporal is unavailable. It uses
  * the workflow's own decisions (`nextAction`) and the agent's own steps, and never finalizes.
  *
- * It takes ownership of the replica as a workflow does, so an earlier owner can no longer change
- * anything. If a recovery is killed, the next recovery or the workflow continues it
+ * A recovery takes ownership of the replica as a workflow does, so an earlier owner can no longer
+ * change anything. If a recovery is killed, the next recovery or the workflow continues it
  * (storage/binding/migration/operator-recovery.ts).
  */
 import { setTimeout as delay } from 'node:timers/promises';
@@ -131,7 +131,7 @@ class Recovery {
       const reason = order.standalone ?? withoutTemporal;
       decide(this.#state, 'rollback', { by: order.by, reason });
     }
-    // Their workflows are gone, so the operator is responsible for the groups.
+    // The workflows of the groups' locks are gone, so the operator is responsible for the groups.
     this.#state.locks.groups = [];
     this.#state.node.isVouchedFor = true;
   }
@@ -291,7 +291,9 @@ class Recovery {
   }
 }
 
-/** No workflow is there to take "accept". */
+/**
+ * Makes the error offer `--accept` of this command, because no workflow is there to take "accept".
+ */
 function withOwnOffer(error: unknown): unknown {
   if (!hasCode(error, 'migration.needs-choice')) return error;
   const { code, details } = error;

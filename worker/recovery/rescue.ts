@@ -1,6 +1,7 @@
 /**
- * An agent that has lost its control plane brings a stopped node back (AVAIL-6). It is a recovery
- * without an operator, so it has no approval, accepts no loss, and leaves a running node alone.
+ * An agent that has lost its control plane brings a stopped node back (AVAIL-6). A rescue is a
+ * recovery without an operator, so it has no approval, accepts no loss, and leaves a running node
+ * alone.
  */
 import { contextOf, recordStore, type AgentContext } from '../../activities/agent-context.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
@@ -25,7 +26,7 @@ import type { FailedAttempt } from '../../storage/binding/migration/rescue-terms
 import { recoverReplica } from './recover-replica.ts';
 import { recoverySteps } from './recovery-plan.ts';
 
-/** The steps that would take a running node away. */
+/** The steps that would take a running node out of service. */
 const stopping: ReadonlySet<Phase> = new Set([
   'stop',
   'fence',
@@ -35,30 +36,34 @@ const stopping: ReadonlySet<Phase> = new Set([
   'rollback-stop-again',
 ]);
 
-/** @param isRunning a reboot or a person may have started the node, whatever the record says */
+/**
+ * @param isRunning whether the node runs. A reboot or a person may have started the node, whatever
+ *   the record says
+ */
 export function rescueOf(position: Position, isRunning: boolean): 'roll-back' | 'finish' | null {
   const { phase, mode = 'stopped' } = position;
   if (mode === 'live' || phases[phase].node === 'settled') return null;
   if (!isBeforeCutover(position)) {
-    // Only the probe is left for a node that runs. One that was started and is gone needs a person.
+    // Only the probe is left for a node that runs. A node that was started and is gone needs a
+    // person.
     if (phases[phase].node === 'started') return isRunning ? 'finish' : null;
     return isRunning && phase !== 'start' && phase !== 'start-back' ? null : 'finish';
   }
-  // That rollback stops nothing, and a later attempt checks the group again.
+  // A rollback before the fence stops nothing, and a later attempt checks the group again.
   const isUnfenced = mode === 'stopped' && (phase === 'stop' || phase === 'fence');
   return isRunning && !isUnfenced ? null : 'roll-back';
 }
 
-/** The terms of an installed agent. That of `migrate` has none. */
+/** The terms of an installed agent. The agent of `migrate` has no such terms. */
 export interface RescueTerms {
   /** The previous attempt. */
   readonly failed?: FailedAttempt | null;
-  /** Is asked before the replica is taken and before each step, because a hold may arrive. */
+  /** Called before the replica is taken and before each step, because a hold may arrive. */
   readonly isAllowed?: () => Promise<boolean>;
 }
 
 /**
- * Does nothing unless the node needs it.
+ * Rescues the replica's node, if the node needs a rescue.
  * @throws as {@link recoverReplica}; `start.not-repeated`
  */
 export async function rescueReplica(
@@ -116,7 +121,7 @@ export async function rescueReplica(
   context.log(`${name} is running again${isSealed ? ', but is sealed: unseal it' : ''}`);
 }
 
-/** In characters, because every status repeats it. */
+/** The longest reason, in characters. It is limited because every status repeats the reason. */
 const longestReason = 500;
 
 /** Describes the error of {@link rescueReplica}, and decides whether the rescue is repeated. */
@@ -144,7 +149,7 @@ export async function failedAttempt(
     return { reason, isRepeated: false };
   const record = await recordStore(context, { replica }).read();
   const isStart = record !== null && isStartPhase(record.migration?.phase ?? null);
-  // Only a start of its own may have changed the files since the previous attempt.
+  // Only the rescue's own start may have changed the files since the previous attempt.
   const isOwnChange =
     isStart &&
     hasCode(error, 'hook.failed') &&
@@ -159,7 +164,7 @@ async function hasHolder(context: AgentContext, { migration }: BindingRecord): P
   return (await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
 }
 
-/** It counts as a change. */
+/** The fingerprint of files that cannot be read. It counts as a change. */
 const unreadable = 'unreadable';
 
 function filesOf(context: AgentContext, record: BindingRecord): Promise<string> {

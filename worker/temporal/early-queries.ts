@@ -22,7 +22,7 @@ const { WorkflowActivationCompletion } = proto.coresdk.workflow_completion;
 /** The SDK gives this id to a query that came in a task of its own. */
 const ownTask = 'legacy_query';
 
-/** The run's next task waits meanwhile, and has 10 s. */
+/** How long to wait for the server's answer. The run's next task waits meanwhile, and has 10 s. */
 const askWithinMs = 3_000;
 
 const message = 'The query brought events before their workflow task. Query again.';

@@ -13,12 +13,15 @@ const pollMs = 70_000;
 /** The pause after an error. */
 const pauseMs = 2_000;
 
-/** The process's workers report an unreachable server. */
+/**
+ * Connection errors are not reported here, because the process's workers report an unreachable
+ * server.
+ */
 const ofConnection = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 
 interface Polling {
   readonly signal: AbortSignal;
-  /** Gets each error that is not one of the connection. */
+  /** Called for each error that is not a connection error. */
   readonly onError?: (error: unknown) => void;
 }
 

@@ -14,8 +14,8 @@ import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './
 export { temporalTarget, unavailable, type TemporalTarget };
 
 /**
- * How long to wait for a connection. A process that starts together with its server gives it a
- * moment.
+ * How long to wait for a connection. A process that starts together with its server gives the
+ * server a moment.
  */
 const connectTimeoutMs = 5_000;
 
@@ -68,7 +68,9 @@ export async function connectClient(
   }
 }
 
-/** Converts an error of Temporal or the connection to a registry error. Others are unchanged. */
+/**
+ * Converts an error of Temporal or the connection to a registry error. Other errors are unchanged.
+ */
 export function temporalFailure({ address }: TemporalTarget, error: unknown): unknown {
   if (error instanceof NamespaceNotFoundError) return unavailable(address, error);
   if (!(error instanceof ServiceError) && !isGrpcServiceError(error)) return error;

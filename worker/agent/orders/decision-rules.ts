@@ -1,10 +1,10 @@
 /**
  * The orders that an agent requires where an open migration has a choice (OPS-8): the cutover,
  * finalizing, a rollback, its cancellation, and a loss. Every other step is the only one that the
- * record allows, and follows from an order that was accepted before. It needs no key that is still
- * trusted, so a revocation never leaves a replica stopped halfway through a rollback.
+ * record allows, and follows from an order that was accepted before. Such a step needs no key that
+ * is still trusted, so a revocation never leaves a replica stopped halfway through a rollback.
  *
- * A rule runs before the step takes the record's lock. It must therefore not let a request pass
+ * A rule runs before the step takes the record's lock. A rule must therefore not let a request pass
  * just because the record would refuse it now, unless the record will always refuse it.
  */
 import type { AgentContext } from '../../../activities/agent-context.ts';
@@ -33,7 +33,9 @@ interface Open {
   readonly accepted: AcceptedOrders;
   /** The accepted start order, and any that the request has with a trusted key. */
   readonly grants: readonly Grant[];
-  /** Those whose keys are still trusted. Only they allow a step that cannot be undone. */
+  /**
+   * The grants whose keys are still trusted. Only these grants allow a step that cannot be undone.
+   */
   readonly trusted: readonly Grant[];
   /** The time of the last line of this migration that fits, or now. */
   readonly sinceMs: (fits: (line: JournalLine) => boolean) => number;
@@ -41,7 +43,7 @@ interface Open {
 
 interface Need extends Pick<Wanted, 'kind' | 'sinceMs' | 'fits'> {
   readonly action: string;
-  /** The start order allows it without a decision. */
+  /** The start order allows the action without a decision. */
   readonly isGranted?: boolean;
 }
 
@@ -125,7 +127,8 @@ export function isDecidable(activity: string): activity is Decidable {
 }
 
 /**
- * @returns the order that allows the activity, once it is kept durably; null if it needs none
+ * @returns the order that allows the activity, once the order is stored durably; null if the
+ *   activity needs no order
  * @throws `order.refused`, `record.superseded`
  */
 export async function allowDecision(

@@ -31,9 +31,9 @@ export interface SignedOrder<Kind = Order> {
 export interface Grant {
   readonly key: string;
   readonly by: string;
-  /** When it was signed. For the run of a schedule, when that run was due. */
+  /** When the order was signed. For the run of a schedule, when that run was due. */
   readonly atMs: number;
-  /** The order and, in a rollout, the membership. Those of the fleet that it is within follow. */
+  /** The order and, in a rollout, the membership. The texts of the enclosing fleet follow them. */
   readonly texts: readonly string[];
   readonly rollout: GrantedRollout | null;
   /** Set for a single migration. A rollout's policy names its gates. */
@@ -75,7 +75,7 @@ export function readOrders(texts: readonly string[]): SignedOrder[] {
 
 export interface StartOrders {
   readonly orders: readonly SignedOrder[];
-  /** The texts among which the memberships are. */
+  /** The texts that include the memberships. */
   readonly texts: readonly string[];
 }
 

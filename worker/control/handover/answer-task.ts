@@ -1,8 +1,8 @@
 /**
  * Answers a task of an earlier generation's run in place of its workflow code, with the command to
  * continue as new on another queue. That is one write of the server, so the run is never without a
- * workflow, and it keeps its id, its memo and whoever waits for its result. The server refuses the
- * answer if a signal has arrived since the task began, and then issues another task.
+ * workflow, and the run keeps its id, its memo and whoever waits for its result. The server refuses
+ * the answer if a signal has arrived since the task began, and then issues another task.
  *
  * Unlike a termination and a resume, this needs no stored intent and no signing key.
  */
@@ -34,7 +34,7 @@ export interface Route {
   readonly to: string;
 }
 
-/** @returns null if the task is outdated, so that another follows if the run is still open */
+/** @returns null if the task is outdated, so that another task follows if the run is still open */
 export async function answerTask(route: Route, task: Task): Promise<Successor | null> {
   const { client, identity, from } = route;
   const { workflowId, runId } = task.workflowExecution ?? {};
@@ -74,7 +74,7 @@ async function continuation(
   const argument =
     type?.name === 'watchSchedule' ? await withMovedSchedule(route, request) : request;
   const started = history?.events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
-  // The server sets its other attributes itself.
+  // The server sets the other search attributes itself.
   const own = Object.entries(searchAttributes?.indexedFields ?? {}).filter(([name]) =>
     /^(?:Quorumshift|TemporalScheduled)/.test(name),
   );
@@ -86,14 +86,17 @@ async function continuation(
       input: { payloads: [defaultPayloadConverter.toPayload(argument)] },
       memo: memo ?? null,
       searchAttributes: own.length === 0 ? null : { indexedFields: Object.fromEntries(own) },
-      // A schedule's run reads how the previous one has ended.
+      // A schedule's run reads how the previous run has ended.
       lastCompletionResult: started.lastCompletionResult ?? null,
       failure: started.continuedFailure ?? null,
     },
   };
 }
 
-/** The watcher must not report the missed runs that the move makes the server count again. */
+/**
+ * Moves a watcher's schedule, and adjusts the watcher's request. The watcher must not report the
+ * missed runs that the move makes the server count again.
+ */
 async function withMovedSchedule(route: Route, request: unknown): Promise<object> {
   const { schedule, told, ...rest } = watched.parse(request);
   return { ...rest, schedule, told: told + (await moveSchedule(route, schedule)) };
@@ -115,7 +118,7 @@ function refusal(): Command {
   };
 }
 
-/** No code that could answer it exists any more. */
+/** Refuses a query, because the workflow code that could answer it no longer exists. */
 export async function refuseQuery({ client }: Route, { taskToken = null }: Task): Promise<void> {
   await client.workflowService.respondQueryTaskCompleted({
     namespace: client.options.namespace,

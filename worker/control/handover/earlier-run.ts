@@ -19,7 +19,7 @@ export interface Message<Given = unknown> {
   readonly kind: 'update' | 'signal' | 'sent' | 'call' | 'local';
   readonly name: string;
   readonly given: Given;
-  /** The number of its event. */
+  /** The number of the message's event. */
   readonly at: number;
   readonly atMs: number;
   /** How a call has ended. Absent while it runs, and after a time-out or a cancellation. */
@@ -38,17 +38,20 @@ export interface Message<Given = unknown> {
 export interface EarlierRun {
   readonly workflowId: string;
   readonly type: string;
-  /** Its request, or the checkpoint or the state with which it has continued as new. */
+  /** The run's request, or the checkpoint or the state with which the run has continued as new. */
   readonly argument: unknown;
   readonly startedMs: number;
-  /** Whether a client has started it, and not a workflow or a schedule. */
+  /** Whether a client has started the run, and not a workflow or a schedule. */
   readonly isFromClient: boolean;
-  /** Whether no workflow code has ever run for it. */
+  /** Whether no workflow code has ever executed in this run. */
   readonly isUnbegun: boolean;
   readonly messages: readonly Message[];
-  /** Its code has seen the events before this one. */
+  /** The run's code has seen the events before this event number. */
   readonly seenTo: number;
-  /** The last value of its search attribute `QuorumshiftState`, if the namespace has that. */
+  /**
+   * The last value of the run's search attribute `QuorumshiftState`, if the namespace has the
+   * attribute.
+   */
   readonly listed: { readonly state: unknown; readonly at: number } | null;
 }
 

@@ -9,13 +9,16 @@ import { keepPolling } from '../../temporal/keep-polling.ts';
 import { withOwnSignal } from '../../temporal/own-signal.ts';
 import { strandedRuns, strandedText } from './stranded-runs.ts';
 
-/** By then the other runs have left their queues, and need not be read. */
+/**
+ * The delay before the first check. By then the runs that can be handed over have left their
+ * queues, and need not be read.
+ */
 const firstLookMs = 15_000;
 const lookMs = 5 * 60_000;
 
 /**
- * The previous release's commands use the store only if its queue is polled. The tasks there are
- * those of runs that are being handed over, and are dropped.
+ * Polls the previous release's store queue, because that release's commands use the store only if
+ * the queue is polled. The tasks there belong to runs that are being handed over, and are dropped.
  */
 export async function showStore(client: Client, signal: AbortSignal): Promise<void> {
   if (previousStoreTaskQueue === storeTaskQueue) return;

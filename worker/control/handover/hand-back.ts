@@ -13,7 +13,8 @@ import { describeOpen, openRuns } from './open-runs.ts';
 import { rankOf } from './successor.ts';
 
 /**
- * The previous release would not know what a run waits for, so no run may be open.
+ * Hands the schedules and the idle locks back. No run may be open, because the previous release
+ * would not know what the run waits for.
  * @returns the names of the schedules
  * @throws `release.runs-open`
  */
@@ -27,7 +28,7 @@ export async function handBack(client: Client): Promise<string[]> {
   }
   if (open.length > 0) throw fail('release.runs-open', { runs: open.toSorted().join(', ') });
   const ended = new AbortController();
-  // Temporal lists it among the control workers for a while.
+  // Temporal lists this process among the control workers for a while.
   const identity = controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() });
   const route = { client, identity, from, to: previousTaskQueue };
   const handover = new Handover(route, { log: quiet, signal: ended.signal });

@@ -1,16 +1,17 @@
 /**
  * Hands the open runs and the schedules of earlier generations over to today's code (OPS-24).
  *
- * It polls their task queues, and answers each run's task itself (answer-task.ts). A run that has
- * no task gets a signal, which causes one. It keeps no state: a run is either still open on its
- * queue or handed over, so any number of workers may do this, and each may be killed at any time.
+ * The handover polls their task queues, and answers each run's task itself (answer-task.ts). A run
+ * that has no task gets a signal, which causes a task. The handover keeps no state. A run is either
+ * still open on its queue or handed over, so any number of workers may do this, and each may be
+ * killed at any time.
  *
  * Parts go before their parents, whose tasks are held until then. A part can take minutes, because
  * Temporal delays a task that has failed repeatedly. So a round waits only briefly for each run,
- * and leaves the late ones and their own parents to the next round.
+ * and leaves the late runs and their own parents to the next round.
  *
- * It continues for as long as the worker runs, because the previous release's commands still start
- * their runs on the previous queue.
+ * The handover continues for as long as the worker runs, because the previous release's commands
+ * still start their runs on the previous queue.
  */
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once, setMaxListeners } from 'node:events';
@@ -29,7 +30,10 @@ import { answerTask, refuseQuery, type Route, type Task } from './answer-task.ts
 import { describeOpen, openRunOf, openRuns, type DescribedRun, type OpenRun } from './open-runs.ts';
 import { rankOf, ranks } from './successor.ts';
 
-/** A worker of an earlier release may be running, and take the first task of a new run. */
+/**
+ * The longest pause between two rounds. A worker of an earlier release may be running, and take the
+ * first task of a new run.
+ */
 const roundMs = 10_000;
 
 /** The polls of each queue, which also limit the tasks that are answered at once. */
@@ -46,7 +50,7 @@ const patienceMs = 60_000;
 const remindMs = 10 * 60_000;
 
 interface Round {
-  /** How many runs it has handed over. */
+  /** How many runs the round has handed over. */
   readonly count: number;
   /** The runs that are still open, apart from those that cannot be continued. */
   readonly left: readonly OpenRun[];
@@ -71,7 +75,7 @@ export class Handover {
     this.#route = route;
     this.#log = log;
     this.#signal = signal;
-    // Each poll and each run that is waited for listens to it.
+    // Each poll and each run that is waited for listens to the signal.
     setMaxListeners(0, signal);
   }
 
@@ -155,7 +159,10 @@ export class Handover {
     return { count, left };
   }
 
-  /** The list may lag behind a run whose task has arrived. */
+  /**
+   * Lists the open runs, and adds those with a held task, because Temporal's list may lag behind a
+   * run whose task has arrived.
+   */
   async #openRuns(): Promise<OpenRun[]> {
     const { client, from } = this.#route;
     const held = [...this.#waiting];
@@ -171,7 +178,7 @@ export class Handover {
 
   readonly #limit = pLimit(runsAtOnce);
 
-  /** A schedule's watcher has moved it already, unless it has none. */
+  /** Moves the schedules. A schedule that has a watcher was already moved with that watcher. */
   async #moveSchedules(): Promise<void> {
     await this.#abortable(async () => {
       for (const name of await schedulesOf(this.#route.client))
@@ -202,7 +209,7 @@ export class Handover {
     if (successor !== null) this.#events.emit(`run ${id}`);
   }
 
-  /** Tries once to hand the run over. It is `absent` if there was nothing to do. */
+  /** Tries once to hand the run over. Returns `absent` if there was nothing to do. */
   async #see({ workflowId }: OpenRun): Promise<'absent' | 'moved' | 'left'> {
     const { client, from } = this.#route;
     const look = async (): Promise<DescribedRun | null> => {
@@ -211,7 +218,8 @@ export class Handover {
     };
     const held = this.#waiting.get(workflowId);
     this.#waiting.delete(workflowId);
-    // Its time-out may be minutes by now, and the server ignores the answer if it has expired.
+    // The held task's time-out may be minutes by now, and the server ignores the answer if the task
+    // has expired.
     if (held !== undefined) await this.#answer(held);
     const open = await look();
     if (open === null) return held === undefined ? 'absent' : 'moved';
@@ -225,7 +233,7 @@ export class Handover {
     const { client, identity } = this.#route;
     const { namespace } = client.options;
     try {
-      // The task would first wait for the worker that ran the last one.
+      // Without this reset, the task would first wait for the worker that ran the last task.
       await client.workflowService.resetStickyTaskQueue({ namespace, execution });
       await client.workflowService.signalWorkflowExecution({
         namespace,

@@ -12,13 +12,16 @@ import type { RunInfo } from './successor.ts';
 export interface OpenRun {
   readonly workflowId: string;
   readonly type: string;
-  /** The names by which its parts know it. */
+  /** The names by which the run's parts know the run. */
   readonly names: readonly string[];
-  /** A name of the run that steers it, if there is such a run. */
+  /** A name of the run that steers this run, if there is such a run. */
   readonly parent: string | null;
 }
 
-/** A part need not be a child workflow, because it may have been resumed or adopted. */
+/**
+ * Describes an open run and finds its parent. A part need not be a child workflow, because it may
+ * have been resumed or adopted.
+ */
 export function openRunOf({ execution, type, memo, parentExecution }: RunInfo): OpenRun {
   const workflowId = execution?.workflowId ?? '';
   const run = { workflowId, type: type?.name ?? '', names: [workflowId], parent: null };
@@ -34,7 +37,7 @@ export function openRunOf({ execution, type, memo, parentExecution }: RunInfo): 
   return { ...run, names: [workflowId, rollout], parent: parentExecution?.workflowId ?? null };
 }
 
-/** The list lags by a moment. */
+/** Lists the open runs of the queues. The list lags by a moment. */
 export async function openRuns(client: Client, queues: readonly string[]): Promise<OpenRun[]> {
   const { namespace } = client.options;
   const onQueues = queues.map((queue) => `TaskQueue = "${queue}"`).join(' OR ');

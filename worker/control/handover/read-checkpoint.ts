@@ -1,7 +1,7 @@
 /**
  * Reads the newest checkpoint of a run that keeps one in its history, as every release since 0.17.0
- * does (workflows/shared/checkpoint.ts). It knows nothing of a workflow's code, so a new generation
- * needs no change here. Pure.
+ * does (workflows/shared/checkpoint.ts). This module knows nothing of a workflow's code, so a new
+ * generation needs no change here. Pure.
  */
 import { z } from 'zod';
 
@@ -16,7 +16,10 @@ import { messagesOf, parsed, type EarlierRun } from './earlier-run.ts';
 
 const fields = z.record(z.string(), z.unknown());
 
-/** Null if the run has no checkpoint. @throws if this release does not know its format */
+/**
+ * Null if the run has no checkpoint.
+ * @throws if this release does not know the checkpoint's format
+ */
 export function newestCheckpoint(run: EarlierRun): Checkpoint | null {
   const argument = fields.parse(run.argument);
   let newest = 'checkpoint' in argument ? argument : {};
@@ -47,10 +50,13 @@ function missedBy(run: EarlierRun, known: readonly string[]): InboxMessage[] {
   return [...updates, ...unhandledSignals(run)];
 }
 
-/** A parent asks its parts for new reports, and the others are repeated or only cause a task. */
+/**
+ * The signals that need not be passed on. A parent asks its parts for new reports, and the other
+ * signals are repeated or only cause a task.
+ */
 const needless: readonly string[] = ['memberReport', 'clusterReport', 'leaseAnswer', 'handOver'];
 
-/** A rollout gives these again, after a new check of the group. */
+/** A rollout gives these permissions again, after a new check of the group. */
 const permission = z.object({ order: z.enum(['begin', 'approveCutover']) });
 
 export function unhandledSignals(run: EarlierRun): InboxMessage[] {

@@ -17,13 +17,13 @@ export interface StrandedRun {
   readonly workflowId: string;
   readonly runId: string;
   readonly reason: string;
-  /** As far as its input can be read. */
+  /** The run's replicas, as far as its input can be read. */
   readonly replicas: readonly PlacedReplica[];
 }
 
 const readAtOnce = 8;
 
-/** @returns also how many runs of earlier releases are open */
+/** @returns the stranded runs, and how many runs of earlier releases are open */
 export async function strandedRuns(
   client: Client,
 ): Promise<{ readonly open: number; readonly stranded: StrandedRun[] }> {

@@ -19,16 +19,19 @@ import { newestCheckpoint, unhandledSignals } from './read-checkpoint.ts';
 export type RunInfo = temporal.api.workflow.v1.IWorkflowExecutionInfo;
 
 export type Successor =
-  /** It continues as new with this argument. */
+  /** The run continues as new with this argument. */
   | { readonly is: 'request'; readonly request: unknown }
-  /** A command before the previous release has just started it, and it has done nothing. */
+  /**
+   * A command older than the previous release has just started the run, and the run has done
+   * nothing.
+   */
   | { readonly is: 'refused' }
-  /** It stays open and untouched, so that its own release can still continue it. */
+  /** The run stays open and untouched, so that its own release can still continue it. */
   | { readonly is: 'stranded'; readonly reason: string };
 
 /**
- * Parts come before their parents, so that no order of a new workflow goes to an earlier one. A
- * parent asks its parts again for the reports that it has missed.
+ * Parts come before their parents, so that no order of a new workflow goes to a workflow of an
+ * earlier generation. A parent asks its parts again for the reports that it has missed.
  */
 const parents: readonly string[] = ['migrateCluster', 'migrateFleet', 'scheduledFleet'];
 
@@ -48,9 +51,12 @@ export function successorOf(run: EarlierRun, info: RunInfo, nowMs: number): Succ
   }
 }
 
-/** Releases share a queue, and a start that has all of the previous release's fields is served. */
+/**
+ * Whether a command that is too old has started the run. Releases share a queue, so a start is
+ * served if it has all of the previous release's fields.
+ */
 function isTooOld({ type, argument }: EarlierRun, { taskQueue }: RunInfo): boolean {
-  // Its schedule exists already.
+  // A watcher is never refused, because its schedule already exists.
   if (type === 'watchSchedule' || taskQueue === controlTaskQueue) return false;
   if (taskQueue !== previousTaskQueue) return true;
   const { site, resumedBy } = fields.safeParse(argument).data ?? {};

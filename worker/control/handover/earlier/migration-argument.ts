@@ -45,7 +45,7 @@ const started = z.object({
   heldBy: holdSchema.optional(),
   lastSeen: journalMarkSchema.optional(),
   rollback: decided,
-  /** From the handover to 0.16.0. */
+  /** Written by the handover to 0.16.0. */
   handedOver: handedOver.optional(),
 });
 

@@ -48,7 +48,10 @@ export function holdsOfMigration(
   return merged(standing, lift, unhandledHolds(run, subject));
 }
 
-/** Those releases have lifted every hold, unless the resume has restricted that. */
+/**
+ * Whether a resume lifts the hold. Releases before 0.17.0 lifted every hold, unless the resume
+ * restricted that.
+ */
 function isLiftedBy({ lift, liftsOnlyOwn }: Received['given'], hold: Hold): boolean {
   if (Array.isArray(lift)) return lift.includes(hold.id);
   return liftsOnlyOwn !== true || isPlaceholder(hold);

@@ -35,7 +35,7 @@ import {
 
 const link = z.object({ coordinator: z.string() });
 
-/** @throws if its argument or a message has a shape that no release has written */
+/** @throws if the run's argument or a message has a shape that no release has written */
 export function clusterCheckpoint(run: EarlierRun): ClusterCheckpoint {
   const earlier = earlierCluster(run);
   const { rollout, searchAttributes = [], deadlineAtMs } = earlier.request;
@@ -99,7 +99,10 @@ function keptByState(run: EarlierRun, earlier: EarlierCluster): Received[] {
   ];
 }
 
-/** The policy decides its own finalize again. A wave's stays one, so that a freeze holds it. */
+/**
+ * Returns the finalize requests that were not sent yet. An automatic finalize is omitted, because
+ * the policy decides it again. A wave's finalize keeps its mark, so that a freeze delays it.
+ */
 function unsentFinalizes(run: EarlierRun, { members = [] }: EarlierCluster): Received[] {
   return members.flatMap(({ spec, ordered }) => {
     const { by, sentMs, isAutomatic, isOfWave, isRequested } = ordered?.final ?? {};
@@ -163,7 +166,10 @@ const preflightAnswer = z.object({
   ),
 });
 
-/** The checks are repeated only at an operator's request, because passing them begins a member. */
+/**
+ * Returns why the preflight checks failed, or null. The checks are repeated only at an operator's
+ * request, because passing them begins a member.
+ */
 function failedPreflight(
   run: EarlierRun,
   earlier: EarlierCluster,
@@ -191,8 +197,9 @@ function failedPreflight(
 const transfer = z.object({ replica: z.object({ member: z.string() }) });
 
 /**
- * Each further step-down would cost the group an election, so only a resume allows one. A rollout
- * that holds its leader writes a `stop` line after the last transfer, and no member has failed.
+ * Returns the leader that the rollout holds. Each further step-down would cost the group an
+ * election, so only a resume allows another step-down. A rollout that holds its leader writes a
+ * `stop` line after the last transfer, and no member has failed.
  */
 function heldLeaderOf(
   run: EarlierRun,

@@ -31,7 +31,7 @@ import {
   unwritten,
 } from './rollout-requests.ts';
 
-/** @throws if its argument or a message has a shape that no release has written */
+/** @throws if the run's argument or a message has a shape that no release has written */
 export function fleetCheckpoint(run: EarlierRun): FleetCheckpoint {
   const earlier = earlierFleet(run);
   const { fleet, rolloutId, snapshot, policy, requestedBy, dueMs } = earlier.request;
@@ -69,7 +69,9 @@ const undecided = {
   downtimeMs: null,
 } satisfies Partial<FleetCheckpoint>;
 
-/** The audit lines of 0.1.0 name no run, so its holds are requested again. */
+/**
+ * The audit lines of 0.1.0 name no run, so the holds of a run of that release are requested again.
+ */
 function namelessHolds(run: EarlierRun, earlier: EarlierFleet, resumedAt: number): InboxMessage[] {
   const { paused, stopped, isCarried, request } = earlier;
   const prefix = `${fleetWorkflowId(request.fleet)}/${request.rolloutId}/`;
@@ -96,7 +98,10 @@ function clusterReports(run: EarlierRun): Message<z.infer<typeof clusterReport>>
   return parsed(clusterReport, messagesOf(run, 'signal', 'clusterReport'));
 }
 
-/** A cluster that is still running reports its failure again. */
+/**
+ * Returns the reason of each failed cluster. A cluster that is still running reports its failure
+ * again.
+ */
 function failedClusters(
   run: EarlierRun,
   earlier: EarlierFleet,
@@ -117,7 +122,10 @@ function failedClusters(
 
 const kept = z.object({ begunWaves: z.number() }).nullish();
 
-/** Each source may count too few waves, and none too many, so at worst the fleet asks again. */
+/**
+ * Counts the approved waves. Each source may count too few waves but never too many, so at worst
+ * the fleet asks again.
+ */
 function approvedWaves(run: EarlierRun, earlier: EarlierFleet): number {
   const begins = auditCalls(run).filter(({ given }) => given.action === 'begin-wave');
   const stored = [

@@ -1,6 +1,6 @@
 /**
- * Reads a group's lock from before 0.17.0 into a checkpoint. A holder that has lost the
- * lock in a check is listed too, because the new workflow checks each one. Pure.
+ * Reads a group's lock from before 0.17.0 into a checkpoint. A holder that has lost the lock in a
+ * check is listed too, because the new workflow checks each holder. Pure.
  */
 import { z } from 'zod';
 
@@ -18,7 +18,7 @@ const lists = lockSchema.pick({ holders: true, queue: true });
 const started = z.object({
   group: z.string(),
   isUnsure: z.boolean().optional(),
-  /** From the handover to 0.16.0. */
+  /** Written by the handover to 0.16.0. */
   handedOver: lists.optional(),
 });
 
@@ -32,7 +32,7 @@ const answer = z.object({ requestId: z.string(), granted: z.boolean() });
 /** A lock that was lost grants nothing for this long (workflows/group/next-action.ts). */
 const unsureMs = 30 * 60_000;
 
-/** @throws if its argument or a message has a shape that no release has written */
+/** @throws if the run's argument or a message has a shape that no release has written */
 export function lockCheckpoint(run: EarlierRun): LockCheckpoint {
   const earlier = argumentOf<Earlier>(run, {
     request: started,

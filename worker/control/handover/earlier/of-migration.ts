@@ -64,11 +64,11 @@ const link = z.object({ migrationId: z.string(), coordinator: z.string().nullabl
 const withRoster = z.object({ roster: rosterSchema.optional() });
 const marked = z.object({ lastSeen: journalMarkSchema.optional() }).nullish();
 
-/** @throws if its argument or a message has a shape that no release has written */
+/** @throws if the run's argument or a message has a shape that no release has written */
 export function migrationCheckpoint(run: EarlierRun): MigrationCheckpoint {
   const earlier = earlierMigration(run);
   const { input, inputDigest, searchAttributes = [], holdsForWindow = false } = earlier;
-  // Its machine would refuse it.
+  // The machine would refuse an input with another digest.
   if (digestOf(input) !== inputDigest) throw new Error('it does not have the recorded digest');
   const handed = earlier.handedOver?.requests ?? [];
   const requests = [
@@ -123,7 +123,10 @@ function unsentControls(
     .map(({ name, given, atMs }) => ({ name, given: { atMs, ...given } }));
 }
 
-/** A rollout repeats its own permissions and rollbacks, after a new check of the group. */
+/**
+ * Returns the decisions to pass on. A rollout repeats its own permissions and rollbacks, after a
+ * new check of the group.
+ */
 function decisions(
   run: EarlierRun,
   earlier: EarlierMigration,
@@ -144,7 +147,7 @@ function decisions(
     const { kind, name, at } = request;
     const isOwn = kind === 'update' || name === 'complete' || name === 'abandon';
     if (name === 'rollback') pending.delete('complete');
-    // Either withdraws a rollback that the machine has not recorded.
+    // Either request withdraws a rollback that the machine has not recorded.
     const isWithdrawal = kind === 'update' && (name === 'cancelRollback' || name === 'complete');
     const hasWithdrawn = isWithdrawal && pending.delete('rollback');
     if (!(name in stateFields) || !isOwn || (hasWithdrawn && name === 'cancelRollback')) continue;
@@ -156,7 +159,10 @@ function decisions(
   return [...pending.values()].map(({ name, given }) => ({ name, given }));
 }
 
-/** A member has reported its failure. A single migration shows it only by what it did next. */
+/**
+ * Returns the failure that waits for an operator. A member has reported its failure, but a single
+ * migration shows a failure only by its next actions.
+ */
 function standingFailure(
   run: EarlierRun,
   earlier: EarlierMigration,

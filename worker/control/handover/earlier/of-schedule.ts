@@ -17,7 +17,7 @@ const scheduleAnswer = z.object({ freeRolloutId: z.string().optional(), missed: 
 
 /**
  * @param dueAt the run's scheduled time
- * @throws if its argument or a message has a shape that no release has written
+ * @throws if the run's argument or a message has a shape that no release has written
  */
 export function scheduledCheckpoint(run: EarlierRun, dueAt: Date): ScheduledRunCheckpoint {
   const earlier = request.parse(run.argument);
@@ -38,7 +38,7 @@ const counted = z.object({ late: z.number().default(0), runs: z.array(runNewsSch
 
 /**
  * @param memo has what the watcher has counted itself
- * @throws if its argument or a message has a shape that no release has written
+ * @throws if the run's argument or a message has a shape that no release has written
  */
 export function watcherCheckpoint(run: EarlierRun, memo: unknown): WatcherCheckpoint {
   const { schedule, told: first } = watched.parse(run.argument);

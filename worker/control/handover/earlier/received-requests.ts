@@ -29,7 +29,7 @@ export const termFields = {
     .exactOptional(),
 };
 
-/** Its other fields are for the handler of the request. */
+/** An operation's other fields are for the handler of the request. */
 const operationSchema = z.looseObject({
   operationId: z.string(),
   by: z.string(),

@@ -11,7 +11,7 @@ const flag = z.boolean().optional();
 const names = z.array(z.string());
 const present = z.object({}).optional();
 
-/** From the handover to 0.16.0. */
+/** Written by the handover to 0.16.0. */
 const handedOver = z.object({
   requests: z.array(pendingSchema.extend({ isLogged: z.boolean() })),
   failed: z.record(z.string(), z.string()),
@@ -47,7 +47,7 @@ const running = z.object({
   log: z.object({
     lines: z.array(z.object({ entry: lineSchema, request: pendingSchema.optional() })),
   }),
-  /** Either is present since 0.12.0, whose decisions are in the store. */
+  /** One of these fields is present since 0.12.0, which keeps its decisions in the store. */
   storing: present,
   keeping: present,
 });
@@ -157,7 +157,7 @@ const fleetState = running.extend({
 
 export type EarlierFleet = Pick<z.infer<typeof fleetState>, 'request'> &
   Partial<z.infer<typeof fleetState> & z.infer<typeof fleetControls> & z.infer<typeof position>> & {
-    /** It is of 0.1.0, whose audit lines name no run. */
+    /** The state is from 0.1.0, whose audit lines name no run. */
     readonly isCarried?: true;
   };
 

@@ -27,7 +27,10 @@ export function auditCalls(run: EarlierRun): Message<z.infer<typeof lineSchema>>
   return parsed(lineSchema, messagesOf(run, 'call', 'audit'));
 }
 
-/** What the handover to 0.16.0 has brought, unless the run has continued as new since. */
+/**
+ * The data that the handover to 0.16.0 has passed to the run, unless the run has continued as new
+ * since.
+ */
 export function handedOverOf({ request, log }: Earlier): Earlier['request']['handedOver'] {
   return log === undefined ? request.handedOver : undefined;
 }
@@ -54,7 +57,7 @@ export function lastResumeAt(run: EarlierRun, earlier: Earlier): number {
   return lastAt(all.filter(({ name }) => name === 'resume'));
 }
 
-/** The operators' holds that no resume has followed. The store may have older ones too. */
+/** The operators' holds that no resume has followed. The store may have older holds too. */
 export function standingHolds(run: EarlierRun, earlier: Earlier, subject: string): Hold[] {
   const resumedAt = lastResumeAt(run, earlier);
   const lines = auditCalls(run).map(({ given: { id = '' } }) => ({ id }));
@@ -70,7 +73,10 @@ export function standingHolds(run: EarlierRun, earlier: Earlier, subject: string
     .concat(unhandledHolds(run, subject));
 }
 
-/** The audit log has the holds, and the stored run has the other decisions since 0.12.0. */
+/**
+ * Returns the requests that the store may lack. The audit log has the holds, and the stored run has
+ * the other decisions since 0.12.0.
+ */
 export function unstored(run: EarlierRun, requests: readonly Received[]): InboxMessage[] {
   const lines = auditCalls(run).filter(hasSucceeded);
   const storedAt = lastAt(messagesOf(run, 'call', 'keepRun').filter(hasSucceeded));
