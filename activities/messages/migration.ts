@@ -70,7 +70,9 @@ export interface PreflightScope extends Signed, WithSiteTerms {
   readonly isSingleStart?: true;
   /** The preflight is for a plan, which starts nothing and may therefore estimate sizes. */
   readonly isPlan?: true;
-  /** For a plan: the public key with which its client would sign the start; null without one. */
+  /**
+   * For a plan: the public key with which the plan's client would sign the start; null without one.
+   */
   readonly orderKey?: string | null;
   /** For the daily check, which reads no data. `usage` leaves out the checks of a migration. */
   readonly survey?: 'usage' | 'checks';
@@ -230,7 +232,8 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   /** For `swap` under a policy of manual approval: what was approved. */
   readonly approved?: ProofName;
   /**
-   * For `swap`, Unix time: the end of the window in which it was allowed. If absent, it never ends.
+   * For `swap`, the Unix time at which the window ends that allowed the cutover. If absent, the
+   * window never ends.
    */
   readonly notAfterMs?: number;
   /** Who approved the cutover, or ended the soak. If absent, the policy did. */
