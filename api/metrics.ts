@@ -16,7 +16,10 @@ import type { ClusterHealth } from '../schemas/http/cluster-health.ts';
 const msPerSecond = 1000;
 /** Prometheus gives up a scrape after 10 s by default. */
 const readMs = 7_000;
-/** In seconds, from a memory read to a request that no control worker picks up. */
+/**
+ * The buckets of a request's duration, in seconds. They range from a memory read to a request that
+ * no control worker picks up.
+ */
 const requestBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 15];
 
 export class ApiMetrics {
