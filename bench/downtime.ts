@@ -50,7 +50,10 @@ const { values } = parseArgs({
   options: {
     bytes: { type: 'string', default: '1GiB' },
     runs: { type: 'string', default: '3' },
-    /** Only moves whose name matches one of these patterns, split at commas; or one cache. */
+    /**
+     * Runs only the moves whose name matches one of these comma-separated patterns, or only one
+     * cache state.
+     */
     only: { type: 'string', default: '' },
     /**
      * A built checkout of another release, whose agent is measured in pairs with this release's
@@ -357,7 +360,7 @@ async function measureVaultDb(): Promise<void> {
 }
 
 const clock = { exec: ['sh', '-c', `date +%s.%N >> "${times}"`] };
-// As a program would, `start` locks the file of its backend until the probe has seen that.
+// As a program would, `start` locks the file of its backend until the probe has seen the lock.
 const lock = `cd "${data}/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
 const start = { exec: ['sh', '-c', `${clock.exec.at(-1)}; ${lock}`] };
 const idle = {

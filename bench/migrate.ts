@@ -23,7 +23,7 @@ const { values } = parseArgs({
     runs: { type: 'string', default: '3' },
     /** Keeps the packed agent from the first run on, as an operator's machine does. */
     cached: { type: 'boolean', default: false },
-    /** Also prints the commands' lines, each with its second. */
+    /** Also prints the commands' lines, each with its time in seconds. */
     steps: { type: 'boolean', default: false },
   },
 });
