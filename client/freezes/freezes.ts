@@ -7,7 +7,7 @@ import type { OperationOptions } from '../temporal/workflow-calls.ts';
 export type { CreatedFreeze, CreateFreeze, Freeze, LiftedFreeze };
 
 export interface LiftOptions extends OperationOptions {
-  /** For the audit log. */
+  /** The reason, for the audit log. */
   readonly reason?: string | undefined;
 }
 

@@ -228,7 +228,7 @@ function pinsAgain(change: ScheduleChange, basis: Basis | null, terms: Terms): b
   return !isSame([fleet, policy, selection], [basis.fleet, basis.policy, basis.selection]);
 }
 
-/** Null if the present pinned configuration is the right one. */
+/** Plans a new pinned configuration. Null if the present pinned configuration is the right one. */
 async function pinningOf(
   editor: Editor,
   given: { present: FleetSchedule; basis: Basis | null; change: ScheduleChange; terms: Terms },

@@ -79,7 +79,8 @@ export class Interruptions {
     given: Reading<Report>,
   ): Promise<Report> {
     const report = await this.#withSituation(subject, given);
-    // Without the store in this process, the question would wait for a worker that is silent.
+    // Without the store in this process, reading the store would wait for a worker that does not
+    // answer.
     const canAsk = report.status !== null || this.#store !== undefined;
     if (report.interruption === undefined && (report.run !== 'running' || !canAsk)) return report;
     const [kind, name = ''] = subject.workflowId.split('/');
@@ -143,7 +144,8 @@ export class Interruptions {
    * else is known about it (OPS-20).
    */
   async #keptHolds(subject: string, id: string): Promise<Pick<RunReport<never>, 'situation'>> {
-    // Without the store in this process, the question would wait for the same worker.
+    // Without the store in this process, reading the store would wait for the worker that does not
+    // answer.
     const answer = await this.#store?.recall({ subject, id, onlyHolds: true }).catch(() => null);
     const { decisions: kept = [] } = answer ?? {};
     if (holdsOf(kept, subject).length === 0) return {};
