@@ -42,7 +42,7 @@ export interface AuditFilter {
 export interface AuditPageRequest extends AuditFilter {
   /** Lines after (or, newest first, before) this one. */
   readonly after?: number;
-  /** 1 to 1000. */
+  /** The most lines to return, from 1 to 1000. */
   readonly limit: number;
   readonly newestFirst?: boolean;
 }

@@ -78,7 +78,7 @@ export class NoticeTable {
   take(): StoredNotice | null {
     const now = this.#tables.now();
     const due = 'SELECT * FROM notice WHERE due_at <= ? ORDER BY due_at, id LIMIT 1';
-    // This is polled constantly, so it writes nothing while nothing is due.
+    // This method is polled constantly, so it writes nothing while nothing is due.
     if (this.#tables.one(due, now) === null) return null;
     return this.#tables.change(() => {
       const row = this.#tables.one(due, now);

@@ -55,7 +55,10 @@ export interface VersionedDatabase extends StoreDatabase {
   addTables(): void;
 }
 
-/** One statement per row would cost a round trip to a server for each. */
+/**
+ * How many rows one INSERT takes. A statement for each row would cost a round trip to the server
+ * each time.
+ */
 export const rowsPerInsert = 100;
 
 /** A column that a row does not have is NULL. */
