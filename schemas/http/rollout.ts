@@ -170,7 +170,7 @@ const memberReportSchema = z.object({
   proof: proofNameSchema.nullable(),
   /** The problem that the last probe or comparison found, or null. Absent in older reports. */
   soakProblem: z.string().nullable().exactOptional(),
-  /** Set if that problem is a sealed server. */
+  /** Set if `soakProblem` is a sealed server. */
   isSealed: z.boolean().exactOptional(),
   /**
    * Set while the member's disk is low in the soak. `mayTrim`: "trim-source" can still free space.
