@@ -5,7 +5,7 @@
  */
 import { libcFunction } from './libc.ts';
 
-/** <malloc.h> */
+/** The constant from <malloc.h>. */
 const M_ARENA_MAX = -8;
 const maxArenas = 2;
 

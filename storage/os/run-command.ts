@@ -17,7 +17,7 @@ export interface Command {
   /** The command's environment; by default that of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
-  /** Kills the command. */
+  /** Aborting this signal kills the command. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Reads the standard output to its end, and kills a command that prints more. If this limit is

@@ -93,7 +93,10 @@ async function compareSummaries(
   }
 }
 
-/** For a smaller copy, starting a thread and compiling its code cost more than it saves. */
+/**
+ * The smallest copy that is digested in a thread. For a smaller copy, starting a thread and
+ * compiling its code cost more than it saves.
+ */
 const minThreadBytes = 64 * 1024 * 1024;
 
 async function compareByKey(a: Side, b: Side, pace: Pace): Promise<DatabaseDigest | null> {

@@ -17,7 +17,7 @@ import type { Extent } from './free-pages.ts';
 import { LeafSummarizer } from './leaf-summary.ts';
 import { hasOverlappingItems, type TreePage } from './pages.ts';
 
-/** These limit the list to about 45 MB. The proof reads the pages that do not fit. */
+/** These bounds limit the list to about 45 MB. The proof reads the pages that do not fit. */
 const [maxNodes, maxBranchBytes] = [2 ** 20, 16 * 2 ** 20];
 
 /** What the copy's read has found in a page. A page that has differed once stays `different`. */
