@@ -56,7 +56,7 @@ export function rescueOf(position: Position, isRunning: boolean): 'roll-back' | 
 
 /** The terms of an installed agent. The agent of `migrate` has no such terms. */
 export interface RescueTerms {
-  /** The previous attempt. */
+  /** The previous attempt, which has failed. */
   readonly failed?: FailedAttempt | null;
   /** Called before the replica is taken and before each step, because a hold may arrive. */
   readonly isAllowed?: () => Promise<boolean>;

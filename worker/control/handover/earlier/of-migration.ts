@@ -40,7 +40,9 @@ type Failure = NonNullable<KeptProgress['failure']>;
 
 type Request = Pick<Received, 'name' | 'given'>;
 
-/** By the name of the request, the field in which a state keeps it until it is carried out. */
+/**
+ * For each request's name, the field in which a state keeps the request until it is carried out.
+ */
 const stateFields = {
   approveCutover: 'approval',
   rollback: 'rollback',
