@@ -61,7 +61,7 @@ async function describeRun(
     if (inputDigest !== rolloutDigest(pinned) && !isAmendment(kept, pinned))
       return { ...answer, rolloutId: `${rolloutId} with another input` };
   }
-  // Temporal may have lost the run, or been restored to a time before it.
+  // Temporal may have lost the run, or may have been restored to a time before the run began.
   const isBegun = answer.state !== 'running' && kept?.coordinator === of.coordinator;
   if (!isBegun) return answer;
   const { by, reason = '' } =

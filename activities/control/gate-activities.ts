@@ -8,8 +8,9 @@ import type { Finding, GateActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
 
 /**
- * The limits of concurrent questions. They bound the load on the team's systems, keep one slow gate
- * from blocking the others, and leave slots of the store worker for the audit log.
+ * The limits of concurrent questions to one gate and to all gates. The limits bound the load on the
+ * team's systems, keep one slow gate from blocking the others, and leave slots of the store worker
+ * for the audit log.
  */
 const mostOfOne = 10;
 const mostOfAll = 20;

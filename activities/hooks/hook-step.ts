@@ -60,7 +60,7 @@ export async function runHookOn(
     throw error;
   });
   const hasNode = ran !== null || hooksOf(context, store.replica).start !== 'none';
-  // A storage host keeps the files of a replica that was handed over behind fences.
+  // If a replica was handed over to a storage host, the storage host keeps its files behind fences.
   const isHosted = migration.mode === 'binary' && (await store.read())?.primary.parkedTag !== null;
   if (hasNode && !isHosted) await requireBackend(context, expected, signal);
   else await refuseOtherBackend(context, expected);

@@ -74,7 +74,7 @@ export interface PreflightScope extends Signed, WithSiteTerms {
    * For a plan: the public key with which the plan's client would sign the start; null without one.
    */
   readonly orderKey?: string | null;
-  /** For the daily check, which reads no data. `usage` leaves out the checks of a migration. */
+  /** Set for the daily check, which reads no data. `usage` skips the checks of a migration. */
   readonly survey?: 'usage' | 'checks';
 }
 
@@ -159,7 +159,6 @@ export interface BindingView {
 
 export interface BindingRequest extends Addressee {
   readonly withAlarms?: true;
-  /** */
   readonly withInput?: true;
   /** Adds `holds` and `startedMs`. */
   readonly withHolds?: true;
@@ -245,7 +244,10 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly onlyIfAbsent?: true;
   /** The workflow has waited for nothing since `validate` answered (CUT-7). */
   readonly followsValidation?: true;
-  /** The next step may run too, under the next number, if the table of phases says it `follows`. */
+  /**
+   * The next step may run too, under the next number, if the table of phases marks that step with
+   * `follows`.
+   */
   readonly mayContinue?: true;
   /** An operator has resumed a failed probe, so a node that has died is started again. */
   readonly startsAgain?: true;
@@ -327,7 +329,7 @@ export interface ControlRequest extends Addressee {
 
 export interface KeepAliveRequest extends Addressee {
   readonly migrationId: string;
-  /** The node stays down until the next request, however long that takes. */
+  /** If true, the node stays down until the next request, however long that takes. */
   readonly holds: boolean;
   /** The default rescue applies. */
   readonly rescues?: boolean;

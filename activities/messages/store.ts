@@ -51,7 +51,7 @@ export interface RunAnswer {
   readonly state: 'running' | 'closed' | 'absent';
   /** The id of a cluster or fleet rollout, from its memo or else from the store. */
   readonly rolloutId: string | null;
-  /** The workflow is gone, and had a slot in its fleet. */
+  /** Whether the workflow is gone, and had a slot in its fleet. */
   readonly wasMoving?: boolean;
   /** The rollout has ended after this rollback, which its fleet had not ordered. */
   readonly rollback?: { readonly by: string; readonly reason: string };

@@ -25,7 +25,7 @@ export async function checkHooks(
   given: {
     readonly replica: ReplicaName;
     readonly mode: MigrationMode;
-    /** The node's configuration stays as it is. */
+    /** In a compaction, the node's configuration does not change. */
     readonly isCompaction?: boolean;
   },
   check: Check,
@@ -83,7 +83,8 @@ export async function runHookChecks(
   for (const name of given.hooks) {
     const hook = hooksOf(context, given.replica)[name];
     if (hook === 'none' || hook.check === undefined) continue;
-    // The node is stopped on the side that it leaves.
+    // The stop hook is checked on the side that the node leaves, and other hooks on the opposite
+    // side.
     const side = (name === 'stop') === (given.direction === 'forward') ? 'source' : 'target';
     const command = {
       exec: hook.check,

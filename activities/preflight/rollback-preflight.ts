@@ -48,7 +48,10 @@ export async function requireWayBack(inspection: Inspection): Promise<void> {
   throw fail('rollback.refused', { replica, summary: summary.slice(0, 900) });
 }
 
-/** A rollback must not stop a server on its copy that would not come back (SITE-17). */
+/**
+ * Checks that the server would come back as the same member, before a rollback stops it on the new
+ * copy (SITE-17).
+ */
 async function checkSameMember({ context, migration }: Inspection, check: Check): Promise<void> {
   const { replica, source, target } = migration.input;
   const { uris } = copiesOf(migration).new;

@@ -140,7 +140,10 @@ export function affected(dependents: readonly Dependent[]): Dependent[] {
   return dependents.filter(({ isIdle, returns }) => isIdle !== true || returns !== true);
 }
 
-/** A one-shot unit, such as one that unseals Vault, must still run after each start. */
+/**
+ * Builds the remedy for dependent units. A one-shot unit, such as one that unseals Vault, must
+ * still run after each start.
+ */
 function dependentRemedy({ unit }: Site, dependents: readonly Dependent[]): string {
   const names = (isOneShot: boolean): string =>
     dependents.flatMap(({ name, isIdle = false }) => (isIdle === isOneShot ? name : [])).join(' ');

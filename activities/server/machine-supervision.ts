@@ -45,7 +45,7 @@ const endingMs = { least: 5_000, withoutUnit: 30_000, most: 90_000 };
  */
 const activatingMs = 30_000;
 
-/** A server that systemd had to restart must then last this long. */
+/** How long a server must keep running after systemd had to restart it. */
 const steadyMs = 10_000;
 
 /**
@@ -76,7 +76,7 @@ export function machineSupervision(context: AgentContext): Supervision {
         name ??= (await look(node))?.ownUnit?.name;
         const unit = name === undefined ? undefined : await reread(name);
         if (unit === undefined) continue;
-        // A start by a hook resets the count.
+        // A start by a hook resets systemd's count of restarts.
         fewest = Math.min(fewest, restartsOf(unit));
         if (restartsOf(unit) - fewest >= restartsOfLoop)
           return `the unit restarts in a loop: ${stateText(unit)}`;

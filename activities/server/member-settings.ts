@@ -116,7 +116,7 @@ function ofVault(program: ProgramName, { argv, cwd, variables, files }: Launch):
     const value = variables[name];
     return value ? { name, value, origin: 'its environment' } : undefined;
   };
-  // The last file that has such a block replaces the others, whatever its type.
+  // The last file that has a storage block overrides all earlier files, whatever the block's type.
   const [stanza] = [/^(storage|backend)\//, /^ha_(storage|backend)\//].flatMap((kind) => {
     const pathIn = ({ text }: ConfigFile): string | undefined =>
       blockPathsOf(text ?? '').find((path) => kind.test(path));

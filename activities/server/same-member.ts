@@ -146,7 +146,10 @@ export async function requireInUse(
   );
 }
 
-/** A unit may have mounts of its own, so a path also counts as the process sees it. */
+/**
+ * Finds which storage the settings select. A unit may have mounts of its own, so a path is also
+ * resolved as the process sees it.
+ */
 async function storageOf(
   { running, unit }: RunningServer,
   { storage }: MemberSettings,
@@ -184,7 +187,8 @@ async function identityDifferences(
   const differences = aspects.flatMap((aspect): Difference[] => {
     const [chosen, present = []] = [settings.identity[aspect], reported[aspect]];
     if (chosen === undefined || present.length === 0 || present.includes(chosen.value)) return [];
-    // The default name is the machine's, which changes without any file of the server.
+    // The default name is the machine's host name, which can change although no file of the server
+    // has.
     const isCertain = aspect === 'name' && chosen.origin === null;
     return [{ text: differenceText(chosen, present), isCertain }];
   });

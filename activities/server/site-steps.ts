@@ -181,7 +181,7 @@ export function thenDependents(hook: 'start' | 'probe', body: StepBody): StepBod
     const units = await stoppedUnits(step);
     if (units.length === 0) return ending;
     const waits = hook === 'probe' && rollback === null && recoveredBy(claim) === null;
-    // A dependent starts the node too, which a late attempt must not do (OPS-5).
+    // Starting a dependent unit starts the node too, which a late attempt must not do (OPS-5).
     await guard.effect(async () => {});
     const down = (await context.sites.startUnits(units, { waits })).join(', ');
     if (hook === 'start') return ending;

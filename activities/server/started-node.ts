@@ -53,7 +53,10 @@ export async function beforeStop(
   return async () => ((await reportOf(context, node)) === null ? former : {});
 }
 
-/** An operator who has accepted a loss may have given the node other state and another id. */
+/**
+ * Reads what the first stop recorded about the node. An operator who has accepted a loss may have
+ * given the node other state and another id.
+ */
 export function formerNode(migration: Migration): FormerNode {
   const former: FormerNode = resultsOf(migration, 'stop')[0]?.info ?? {};
   const hasAccepted = migration.results.some((one) => decisionIn(one)?.decision === 'accept');
@@ -141,7 +144,7 @@ async function otherStorage(
   { node, former, serves }: Look,
   { lastIndex }: Report,
 ): Promise<string | null> {
-  // The known programs open their storage before their API. Any other may answer earlier.
+  // The known programs open their storage before their API. Any other program may answer earlier.
   if (!serves && serverAccessOf(context.config, node.replica) === null) return null;
   if (isLocking(context, node.uris)) {
     // The node may have exited or restarted since it answered.

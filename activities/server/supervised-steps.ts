@@ -62,7 +62,8 @@ export function supervisedStart(hook: 'start' | 'probe', on: CopyName): StepBody
     const supervision = step.context.sites?.supervision;
     if (supervision === undefined) return hookOn(hook, on)(step);
     const node = nodeOf(step, on);
-    // The unit would start a second server. Only a rollback can follow a stop that has failed.
+    // Beside a stray process, the unit would start a second server. Only a rollback needs the
+    // check, because only a rollback can follow a failed stop.
     if (hook === 'start' && step.guard.migration.rollback !== null)
       refuseStray(step, await supervision.stray(node));
     const start = { step, hook, on, node, supervision };

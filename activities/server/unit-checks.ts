@@ -174,7 +174,7 @@ export async function stopManner(
   received?: readonly number[],
 ): Promise<StopManner> {
   const ofUnit = await commandsText(unit, 'ExecStop', 'ExecStopPost');
-  // Only the word is reported, because a command line may hold a token.
+  // Only the matched word is reported, because a command line may hold a token.
   const leaving =
     /(?:(?:consul|\$\{?\w+\}?)["']? +|\/agent\/)(leave)\b|\b(force-leave|remove-peer)\b/;
   const stops = [

@@ -76,7 +76,8 @@ export async function askIdentity(api: ServerApi, address?: string): Promise<Ide
   const atAddress = candidates.filter((server) => server.address === address);
   const id = (atAddress.length === 1 ? atAddress : candidates).map((server) => server.node_id);
   if (leader.is_self) return { id, address: active === '' ? [] : [active] };
-  // Raft keeps the address with which a server has joined, and not the one that it advertises.
+  // Raft keeps the address with which a server has joined, and not the address that the server now
+  // advertises.
   const status = await api.get('sys/ha-status', advertisedSchema).catch(() => null);
   if (status === null) return { id };
   const advertised = status.nodes.map((node) => raftAddressOf(node.cluster_address));
