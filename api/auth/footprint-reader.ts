@@ -202,7 +202,10 @@ export class FootprintReader {
     return { touched: touchedBy(revival.input, run.recalled?.kept), rolloutId: run.id };
   }
 
-  /** The store keeps a pause that no workflow takes, so then the stored input counts (OPS-20). */
+  /**
+   * Finds the run that a pause touches. If no workflow takes the pause, the store keeps it, and the
+   * stored input counts (OPS-20).
+   */
   async #pausedRun(change: MigrationSteering | RolloutSteering): Promise<Found> {
     const { cluster } = change;
     const isRollout = change.kind === 'steer-rollout';
@@ -301,8 +304,9 @@ export class FootprintReader {
   }
 
   /**
-   * A fleet takes over any rollout of its clusters that has its id, whoever has started it. A fleet
-   * whose workflow was lost still counts, because it continues when it is started again.
+   * Finds the fleet of a cluster's rollout. A fleet takes over any rollout of its clusters that has
+   * the fleet's rollout id, whoever has started that rollout. A fleet whose workflow was lost still
+   * counts, because it continues when it is started again.
    */
   async #fleetOf(cluster: string, named: string | null): Promise<string | null> {
     const run = await this.#calls.describe(clusterWorkflowId(cluster));

@@ -195,7 +195,7 @@ async function judgeOf(
     let undecided: string | null = null;
     for (const grant of grants) {
       if (grant.labels === null || !allows(grant.role, required)) continue;
-      // Another team's machines are not even asked.
+      // Refuse by name first, so that another team's machines are not even asked.
       byName = limitRefusal(grant.labels, { ...ownFootprint(cluster), request }, inventory);
       if (byName !== null) continue;
       const { placement = null, members = null, ...footprint } = await footprints.read(change);

@@ -21,7 +21,10 @@ interface Privilege {
 
 type Rule<Value> = (value: Value, path: string) => Privilege | null;
 
-/** An object needs rows of its own, so that a field that is added to it is noticed too. */
+/**
+ * A field that holds an object needs rules of its own, so that the compiler also notices a new
+ * field inside that object.
+ */
 type Rules<Body> = { readonly [Field in keyof Body]-?: Rule<Exclude<Body[Field], undefined>> };
 
 type Scalar = string | number | boolean | null;

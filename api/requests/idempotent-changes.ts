@@ -33,7 +33,10 @@ const outageMs = 60 * 60 * 1000;
 
 const keyPattern = /^[\x21-\x7e]{1,200}$/;
 
-/** Operations are stored under their own ids, not by token. */
+/**
+ * The principal under which all operations are stored. An operation is found by its own id, and not
+ * by its token.
+ */
 const storedAs = 'operation';
 
 export interface Change {
@@ -251,7 +254,10 @@ export class Changes {
   }
 }
 
-/** A hold that the store keeps has neither failed nor taken effect yet (OPS-20). */
+/**
+ * Formats an operation's outcome. A hold that the store keeps has neither failed nor taken effect
+ * yet (OPS-20).
+ */
 function outcomeText(problem: Problem | null): string {
   if (problem === null) return 'done';
   return `${isKeptCode(problem.code) ? 'kept' : 'failed'}: ${problem.code}`;

@@ -92,7 +92,8 @@ function addPut(app: ApiApp, context: ApiContext): void {
               (hosts) => context.clients(by).machines.replicas(hosts),
               { content, digest, by, expected, excluded, dryRun, losses },
             );
-            // A large inventory takes seconds to parse.
+            // Return early if no schedule follows the inventory, because a large inventory takes
+            // seconds to parse.
             if ((await store.schedules.following()).length === 0) return done;
             const editor = editorOf(context, by);
             const schedules = dryRun
