@@ -23,7 +23,7 @@ export const oracleModule = 'test/storage/families/hashicorp/oracle';
 
 const oracle = (args: string) => bash(`go run -C ${oracleModule} -buildvcs=false . ${args}`);
 
-/** What a Consul or Nomad server typically holds. */
+/** Writes what a Consul or Nomad server typically holds. */
 export function writeWithSnapshot(directory: string): Promise<void> {
   return writeCommands(`boltdb://${directory}`, 20_000 * entryBytes, 300);
 }
@@ -48,7 +48,7 @@ export async function writeWithLargeValue(directory: string): Promise<void> {
   await writeItems(nodeFileLayer, `${dirname(directory)}/vault.db`, items);
 }
 
-/** Leases and tokens: bbolt writes values of 500 bytes on average, at random keys. */
+/** Imitates leases and tokens. bbolt writes values of 500 bytes on average, at random keys. */
 export async function writeSmallValues(
   directory: string,
   count: number,
