@@ -27,7 +27,7 @@ const pollMs = 2_000;
 
 const tutorial = fileURLToPath(new URL('../../../docs/tutorials/fleet.md', import.meta.url));
 
-/** In a clone, no `quorumshift` is on the PATH. */
+/** The program's full path, because in a clone no `quorumshift` is on the PATH. */
 const program = fileURLToPath(new URL('../../../bin/quorumshift.mjs', import.meta.url));
 
 const commandsText = `Type a command here, and press Enter:
@@ -61,7 +61,7 @@ export async function demo(options: { readonly apiPort?: number }): Promise<void
     if (keepsFiles) say(`The replicas and logs are kept in ${system.layout.root}.`);
   }
   if (!keepsFiles) say(`Removed ${system.layout.root}.`);
-  // The API is still listening.
+  // Exit explicitly, because the API is still listening.
   process.exit(code);
 }
 

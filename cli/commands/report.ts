@@ -21,7 +21,7 @@ interface ReportOptions extends ConnectionOptions {
 
 export async function report(name: string, options: ReportOptions): Promise<void> {
   const found = await reportOf(name, options);
-  // A job must not pass on a run that never began.
+  // A script must not see success for a run that never began.
   if (found.outcome === 'skipped') process.exitCode = exitCodes.refused;
   if (options.output === 'csv') process.stdout.write(reportCsv(found));
   else print(options.output, found, () => reportText(found));

@@ -53,7 +53,7 @@ export class DemoSystem {
   private constructor(root: string) {
     this.layout = new DemoLayout(root);
     this.failed = new Promise((_resolve, reject) => (this.#fail = reject));
-    // There may be no waiter yet.
+    // Avoid an unhandled rejection, because nobody may be awaiting `failed` yet.
     this.failed.catch(() => {});
   }
 

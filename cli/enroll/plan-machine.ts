@@ -240,7 +240,7 @@ class Planning {
       this.#notes.push(
         `${path} has a private key, which is removed; replace that key, because the agent’s user could read it`,
       );
-    // Earlier releases kept the end of a token's line.
+    // Earlier releases kept the line feed at the end of a token.
     const isKept = given === undefined || isSameText(path, before, `${given}\n`);
     const text = isKept ? (withoutKey ?? before) : given;
     if (text === null) return;

@@ -164,7 +164,8 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   };
   await machines.each((link) => link.keepJob(job));
   if (!isKnown && hasRun(options, found.runId)) await retireRun(runDirectory(options, found.runId));
-  // The machines get a skip only once the rollout can follow it.
+  // The skips are not stored yet, because the machines get a skip only once the rollout can follow
+  // it.
   return { ...job, skipped };
 }
 

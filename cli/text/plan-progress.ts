@@ -8,7 +8,7 @@ const mostNamed = 5;
 export async function withPlanProgress<Result>(
   plan: (onProgress: PlanProgress) => Promise<Result>,
 ): Promise<Result> {
-  // The API reports no progress.
+  // The API reports no progress, so begin with a general text.
   let [line, shown] = ['waiting for the checks of the machines', ''];
   const timer = setInterval(() => {
     if (line !== shown) process.stderr.write(`${(shown = line)}\n`);

@@ -47,7 +47,7 @@ export async function announceRollback(
     return false;
   }
   const late = { milliseconds: patienceMs, fallback: () => null };
-  // The request itself reports what is wrong.
+  // Ignore a failure here, because the rollback request itself reports what is wrong.
   const plan = await pTimeout(read(AbortSignal.timeout(patienceMs)), late).catch(() => null);
   if (plan !== null && plan.stops.length > 0)
     print(output, plan, () => rollbackStopsText(plan.stops, plan.unknown));
@@ -78,7 +78,7 @@ async function planOf(
   const { status } = await plane.fleets.status(name, call);
   if (status === null) return { stops: [], unknown: [name] };
   const { moving, soaking, failed } = status.counts;
-  // A status names only the first of very many open clusters.
+  // If very many clusters are open, a status names only the first few.
   const unnamed = moving + soaking + failed - status.clusters.length;
   const plans = await pLimit(askedAtOnce).map(status.clusters, ({ cluster }) =>
     planOf(plane, { kind: 'cluster', name: cluster, member: null }, call).catch(() => ({
