@@ -67,7 +67,7 @@ export async function planFreezes(
   };
 
   const compare = async (name: string, given: FileFreeze): Promise<void> => {
-    // An apply that has failed halfway may have left the freeze that it has replaced.
+    // An apply that has failed halfway may have left both a freeze and its replacement.
     const own = applied.filter((one) => one.name === name);
     if (hasPassed(given, nowMs)) {
       planning.notes.push(`freeze ${name} is ignored, because its dates have passed`);

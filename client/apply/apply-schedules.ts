@@ -129,7 +129,7 @@ async function planSchedule(
   const present = await definitionOf(editor, schedule);
   if (present?.paused && !paused)
     notes.push(`schedule ${schedule} stays paused until "quorumshift schedule resume ${schedule}"`);
-  // The note of a paused schedule says who has paused it, and why.
+  // A paused schedule keeps its note, which says who has paused it, and why.
   const state = present?.paused
     ? {}
     : { ...(paused && { paused }), ...(note !== undefined && { note }) };

@@ -121,7 +121,7 @@ async function stepOf(
   const flags = (['stopLeader', 'smallGroup'] as const).filter((name) => policy[name] === true);
   const overrides = isEmpty ? [] : [...(policy.allow ?? []), ...flags];
   const run = async (): Promise<void> => {
-    // An unsigned schedule gains no signature.
+    // An unsigned schedule stays unsigned.
     const signer = { ...editor, keyDir: signed && editor.keyDir };
     const { pinnedId, ...after } = {
       ...present,

@@ -244,7 +244,8 @@ export class ClusterClient {
       isStored,
     });
     if (standing !== 'closed') return standing === 'open';
-    // A rollout that was terminated or has failed continues. The start refuses an abandoned one.
+    // A rollout that was terminated or has failed continues. The start refuses an abandoned
+    // rollout.
     if (run.status.name !== 'COMPLETED') return false;
     return (await this.result(input)).outcome === 'finalized';
   }

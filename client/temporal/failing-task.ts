@@ -144,7 +144,7 @@ async function attemptsOf(
     left = completed === -1 && nextPageToken !== null ? left - Math.max(1, events.length) : 0;
   }
   if (failedMs.length === 0) return { attempt: 1, sinceMs: 0 };
-  // The history has the first of the pending task's failures, but no later one.
+  // The history has the first of the pending task's failures, but no later failure.
   const attempt = Math.max(pending, failedMs.length + Math.max(1, pending - 1));
   return { attempt, sinceMs: failedMs.at(-1) ?? 0 };
 }

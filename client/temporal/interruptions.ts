@@ -207,7 +207,7 @@ export class Interruptions {
   async #startRollout(run: InterruptedRun, resume: Resume): Promise<boolean> {
     const { workflowId, id: rolloutId } = run;
     const { client } = this.#calls;
-    // Only this start needs the schemas.
+    // Load this module on demand, because only this path needs the schemas.
     const { revivalOf } = await import('../resume/rollout-revival.ts');
     const revival = await revivalOf(this.sources, run);
     const signed = await this.#calls.signed(async (signer) => {

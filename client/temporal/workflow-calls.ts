@@ -401,7 +401,8 @@ function chainHandle(
  * commands may come in another order, which leaves the run stuck after the next restart.
  */
 function separateTasks(handle: WorkflowHandle): Promise<void> {
-  // The update reports the problem, and a run that has ended may still have its answer.
+  // Ignore a failure. The update reports the problem, and a run that has ended may still have its
+  // answer.
   return handle.signal('beforeUpdate').catch(() => {});
 }
 
