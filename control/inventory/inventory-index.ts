@@ -30,7 +30,7 @@ class InventoryIndex {
     return fewest.filter((cluster) => hasLabels(cluster.labels, labels));
   }
 
-  /** The locations of all sources, to which the caller may add its own. */
+  /** The locations of all sources, to which the caller may add its own locations. */
   places(families: FamilyRegistry): MachinePlaces {
     let sources = this.#sources.get(families);
     if (sources === undefined) {

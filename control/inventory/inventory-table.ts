@@ -53,7 +53,10 @@ export interface InventoryReplacement {
 const columns = 'revision, digest, at, by';
 const mostRevisions = 1000;
 
-/** The row with what `enroll` has last found. Other kinds are those of health-table.ts. */
+/**
+ * The row with what `enroll` has last found. The table's other kinds of row belong to
+ * health-table.ts.
+ */
 const enrollmentRow = "last_check WHERE kind = 'enrollment' AND name = ?";
 
 export class InventoryTable {

@@ -42,8 +42,8 @@ export function pinnedClusters(store: ControlStore, snapshot: string) {
 }
 
 /**
- * Describes the difference, such as "adds a, b; removes c". Null if both have the same clusters,
- * order and members.
+ * Describes how `to` differs from `from`, such as "adds a, b; removes c". Null if both lists have
+ * the same clusters, order and members.
  */
 export function clusterChanges(from: readonly Cluster[], to: readonly Cluster[]): string | null {
   const [before, after] = [membersByCluster(from), membersByCluster(to)];

@@ -72,7 +72,7 @@ function standIns(database: VersionedDatabase): string {
     const list = columns.map((one) =>
       has(one) ? one.name : `CAST(NULL AS ${one.type}) AS ${one.name}`,
     );
-    // SQLite would take the bare name for a recursion.
+    // SQLite would take the bare name for a recursive reference.
     const stored = database.isShared ? table : `main.${table}`;
     const rows = columns.some(has) ? `FROM ${stored}` : 'WHERE 1 = 0';
     return `${table} AS (SELECT ${list.join(', ')} ${rows})`;

@@ -61,7 +61,7 @@ export interface VersionedDatabase extends StoreDatabase {
  */
 export const rowsPerInsert = 100;
 
-/** A column that a row does not have is NULL. */
+/** Inserts rows in batches. A column that a row does not have is set to NULL. */
 export function insertRows(
   database: StoreDatabase,
   table: string,
