@@ -159,7 +159,8 @@ export const contractVersion = 1;
 
 /**
  * The version in the record and the steps of a migration in place. Agents of earlier releases would
- * confuse its source and target, and refuse this version. Their storage hosts read the record.
+ * confuse the migration's source and target, so they refuse this version. Storage hosts of those
+ * releases still read the record.
  */
 export const inPlaceContractVersion = 2;
 

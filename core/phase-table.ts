@@ -15,7 +15,10 @@ export interface PhaseDefinition {
   readonly node: 'stopping' | 'down' | 'started' | 'settled';
   /** Where a rollback requested now begins; absent where it is refused or already in progress. */
   readonly rollback?: 'discard' | 'rollback-stop';
-  /** A step of a rollback before which the target is still the primary, and unchanged. */
+  /**
+   * Marks a step of a rollback that can be cancelled, because before it the target is still the
+   * primary, and unchanged.
+   */
   readonly isCancellable?: true;
   /** The step may read a whole copy before it gives up the other one (CUT-7, CUT-11, CUT-17). */
   readonly readsFirst?: true;

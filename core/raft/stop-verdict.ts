@@ -175,7 +175,7 @@ function byPeers({ raftId, members }: RaftView, member: string): StopVerdict {
   const own = voters.find((peer) => isSameRaftId(peer.raftId, raftId ?? member));
   const others = voters.filter((peer) => peer !== own);
   const healthy = others.filter((peer) => peer.healthy !== false);
-  // A member that does not know its id is taken for one of the healthy ones.
+  // A member that does not know its id is counted as one of the healthy voters.
   const rest = Math.max(0, healthy.length - (own === undefined ? 1 : 0));
   const majority = Math.floor(voters.length / 2) + 1;
   if (rest < majority) {
