@@ -196,7 +196,7 @@ function parseYaml(text: string): Parsed {
   try {
     return { text, lines, ...documentOf(text, lines) };
   } catch (error) {
-    // The package's parser recurses for each level that ends.
+    // The parser of the `yaml` package recurses for each level that ends.
     if (!(error instanceof RangeError)) throw error;
     return { text, lines, root: null, syntax: [{ offset: 0, message: tooDeep }] };
   }
