@@ -70,7 +70,7 @@ function chunkKey(index: bigint, piece = 0): Buffer {
   return key;
 }
 
-/** Chunks by their first index, with their pieces. */
+/** The key range of the chunks whose first index is from `from` to `to`, with their pieces. */
 function chunkRange(from: bigint, to: bigint) {
   return { gte: chunkKey(from), lte: chunkKey(to, 2 ** 32 - 1) };
 }
@@ -183,7 +183,10 @@ class RocksDbStore implements ChunkStore {
     if (last !== null) await this.#space.flush(chunkRange(last, beyondIndexes));
   }
 
-  /** A scan could miss a damaged row, so lookups confirm the chunk, and that none follows it. */
+  /**
+   * Reads the last chunk. A scan could miss a damaged row, so lookups confirm the chunk, and
+   * confirm that no chunk follows.
+   */
   async lastChunk() {
     const first = await this.chunkAt(beyondIndexes);
     if (first === null) return null;
@@ -267,7 +270,7 @@ class RocksDbStore implements ChunkStore {
     for await (const page of prefetch(this.#pages(options))) yield* this.#groupsOf(page, maxBytes);
   }
 
-  /** Decompressed, a page may be much larger than it was asked to be. */
+  /** After decompression, a page may be much larger than the requested size. */
   *#groupsOf(page: readonly Row[], maxBytes: number): Generator<StoredChunk[]> {
     let group: StoredChunk[] = [];
     let groupBytes = 0;

@@ -19,7 +19,7 @@ import {
   type TreePage,
 } from './pages.ts';
 
-/** Stands for the parts of the stream that consecutive leaves hold. */
+/** Summaries that stand for the parts of the stream that consecutive leaves hold. */
 export interface Summaries {
   /** The length of each part, which is never 0. */
   readonly sizes: Uint32Array;

@@ -32,7 +32,7 @@ export class SummaryWalk extends BucketWalk {
    */
   readonly #hashes: Buffer;
   readonly #perPass: number;
-  /** The hashes serve one bucket at a time. */
+  /** Whether a bucket is using the hashes, which serve only one bucket at a time. */
   #isBusy = false;
   readonly #summarizer = new LeafSummarizer();
 
