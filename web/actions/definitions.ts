@@ -46,7 +46,7 @@ export interface Given {
   readonly part: string;
   /** The proof that a replica's status shows. */
   readonly proof: { readonly digest: string; readonly generation: number } | null;
-  /** What the dialog has named. The server does no more than that. */
+  /** The members, clusters or wave that the dialog has named. The server acts on no others. */
   readonly named: Named;
 }
 
