@@ -83,7 +83,8 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
     stopped.abort();
     workers.shutdown();
   });
-  // A restart would begin the wait for each rescue again (AVAIL-6).
+  // Reconnect instead of exiting, because a restart would begin the wait for each rescue again
+  // (AVAIL-6).
   do {
     const running = workers.run();
     if (signal.aborted) workers.shutdown();

@@ -34,7 +34,8 @@ export class FrozenRuns {
 
   /** Returns and forgets the workflows that know of a freeze which is no longer open. */
   async takeLifted({ freezes }: ControlStore): Promise<string[]> {
-    // A later answer may name a freeze that the query has not seen.
+    // Copy the map before the query, because a later answer may name a freeze that the query has
+    // not seen.
     const named = [...this.#named];
     if (named.length === 0) return [];
     const open = new Set((await freezes.open()).map(({ id }) => id));

@@ -78,7 +78,9 @@ const rules = {
     return { action: 'finalize', kind: 'finalize', sinceMs: soakMs, isGranted };
   },
 
-  /** Workflows roll back by themselves after failures, and have no key to sign that with. */
+  /**
+   * Workflows roll back by themselves after failures, and have no key to sign such a rollback with.
+   */
   decideRollback: (open) => {
     const { check, migration, accepted, grants, sinceMs } = open;
     const policies = grants.flatMap(({ rollout }) => rollout?.policy ?? []);
@@ -159,7 +161,8 @@ async function openOf(check: OrderCheck, request: StepRequest): Promise<Open | n
   const { migrationId } = request;
   const record = await store.read();
   if (record?.migration?.id !== migrationId) {
-    // The last step of a migration may ask for its result again.
+    // The last step of a migration may be repeated after the migration has ended, to get its
+    // result.
     if (record?.lastEnded?.id === migrationId) return null;
     throw superseded(migrationId, 'it does not own the replica');
   }

@@ -270,7 +270,10 @@ export class Handover {
   }
 }
 
-/** Names the first run, which is a part and so delays some of the others. */
+/**
+ * Builds the message about late runs. It names the first run, which is a part and so delays some of
+ * the other runs.
+ */
 function lateText([first]: readonly OpenRun[]): string {
   return `${first?.workflowId} gets no workflow task, which Temporal delays by up to ten minutes after failures`;
 }
