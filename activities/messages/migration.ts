@@ -231,8 +231,8 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   /** For `swap` under a policy of manual approval: what was approved. */
   readonly approved?: ProofName;
   /**
-   * For `swap`, the Unix time at which the window ends that allowed the cutover. If absent, the
-   * window never ends.
+   * For `swap`, the end of the window in which the cutover was allowed, as Unix time. If absent,
+   * the window never ends.
    */
   readonly notAfterMs?: number;
   /** Who approved the cutover, or ended the soak. If absent, the policy did. */
