@@ -58,7 +58,7 @@ const resumeOptions = [
   liftOption('end only these decisions, as the status prints them, or "none"; safe to repeat'),
 ];
 
-/** How the command line takes each body. */
+/** The command-line arguments and options for each kind of request body. */
 const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   plain: [],
   hold: [],
