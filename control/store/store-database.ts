@@ -35,7 +35,10 @@ export interface StoreDatabase {
   wholeRow(table: string): string;
   /** False if the database only answers reads, as a standby does. Absent if that cannot happen. */
   isWritable?(): boolean;
-  /** Makes durable what was read. */
+  /**
+   * Makes the data that was read durable, in case the process that committed it died before its
+   * sync.
+   */
   syncLog(): void;
   close(): void;
 }
