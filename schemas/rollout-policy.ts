@@ -104,7 +104,7 @@ export const rolloutPolicySchema = z
     soakSeconds: z.number().int().min(0).max(31_536_000).default(3600),
     /** Who approves the cutovers: nobody, or an operator for each cluster or wave. */
     approval: z.enum(['none', 'per-cluster', 'per-wave']).default('none'),
-    /** Who finalizes once all have soaked: an operator, or the rollout. */
+    /** Who finalizes once all members have soaked: an operator, or the rollout. */
     finalize: z.enum(['manual', 'per-cluster', 'per-wave']).default('manual'),
     /** The gates of the control plane's configuration that each cluster must pass. */
     gates: rolloutGatesSchema.exactOptional(),
