@@ -1,4 +1,4 @@
-/** The commands of the guides to resuming and scheduling. Only the soak is shortened. */
+/** Runs the commands of the guides to resuming and scheduling. Only the soak is shortened. */
 import { execFile } from 'node:child_process';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 
@@ -76,7 +76,7 @@ describe.skipIf(missing('temporal'))(
       return { ...made, terminate };
     }
 
-    test('shows the interruption, and each resume continues the fleet', async () => {
+    test('after a fleet rollout is terminated, the guide’s commands show the interruption, and each of its resume commands continues the rollout', async () => {
       const { fleet, shell, terminate } = await interrupted('operate');
       const looks = commandsIn(resuming, 'See what happened');
       const orphans = looks.pop() ?? '';
@@ -91,13 +91,14 @@ describe.skipIf(missing('temporal'))(
         if (i > 0) await terminate();
         expect(await shell(resume)).toMatch(/^0 continued fleet prod/);
         await fleet.untilCluster('kv', 'the soak', ({ waiting }) => waiting?.kind === 'soak');
-        // The guide says to repeat it: the cluster may know the soak from the record alone.
+        // The guide says to repeat the check, because the cluster may at first know of the soak
+        // only from the record.
         await expect.poll(() => shell(check)).toMatch(/^0 (?!.*interrupted).*n2 on m1: soaking/s);
       }
       expect(await shell(orphans)).toMatch(/^0 /);
     });
 
-    test('rolls the continued run back', async () => {
+    test('after a fleet rollout is terminated, the guide’s commands continue it and roll it back', async () => {
       const { fleet, shell } = await interrupted('approve');
       for (const command of commandsIn(resuming, 'Continue the whole run').slice(-2))
         expect(await shell(command)).toMatch(/^0 /);
@@ -105,7 +106,7 @@ describe.skipIf(missing('temporal'))(
       expect((await fleet.primaries('kv'))[1]).toBe(fleet.sources('kv')[1]);
     });
 
-    test('brings back only the node', async () => {
+    test('after a fleet rollout is terminated, the guide’s recover command restarts the stopped node on its source', async () => {
       const { fleet, shell } = await interrupted('operate');
       const [recover = ''] = commandsIn(resuming, 'Bring back only the node');
       expect(await shell(`${recover} --config ${fleet.path('m1.json')} --yes`)).toMatch(/^0 /);
@@ -119,7 +120,7 @@ describe.skipIf(missing('temporal'))(
   'the guide to schedules',
   { timeout: timeLimits.journey },
   () => {
-    test('a CI job applies three commits around a real rollout [OPS-26]', async () => {
+    test('a CI job that follows the guide applies three commits of a fleet file, one of them after it has triggered a rollout [OPS-26]', async () => {
       const { fleet, plane, cwd, shell } = await installed('admin');
       const [check = '', apply = ''] = commandsIn(scheduling, 'Apply it');
       const git = 'git -c user.name=ci -c user.email=ci@example.com';

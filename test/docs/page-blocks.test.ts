@@ -1,4 +1,4 @@
-/** No command of the README or a tutorial escapes the tests that follow these pages. */
+/** Checks that a test runs every command of the README and of the tutorials. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import { shellBlocks } from './page-blocks.ts';
 
 const block = (language: string, script: string) => `\`\`\`${language}\n${script}\n\`\`\`\n`;
 
-test('every tutorial is followed by a test', () => {
+test('every tutorial has a test that runs its commands', () => {
   const tests = readdirSync('test/docs')
     .filter((name) => name.endsWith('.test.ts'))
     .map((name) => readFileSync(`test/docs/${name}`, 'utf8'))
@@ -18,7 +18,7 @@ test('every tutorial is followed by a test', () => {
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
 });
 
-test('each command of the README is run by the gate, on machines, or against the demo', () => {
+test('the README has no shell command beyond those that CI, the machine tests or the demo test run', () => {
   expect(shellBlocks(readFileSync('README.md', 'utf8'))).toEqual([]);
 });
 
@@ -36,7 +36,7 @@ test('the guide to schedules shows the example gates', () => {
   );
 });
 
-test('shell blocks are run, except those that the gate runs or that need braft', () => {
+test('a page’s shell blocks are selected to run, except those that CI runs itself or that need braft', () => {
   const page = [
     block('sh', 'npm test    # runs the tests'),
     '## 1. Start\n',
@@ -52,6 +52,6 @@ test.for([
   ['has another name for the shell', block('bash', 'ls')],
   ['shows a command as text', block('text', '$ ls')],
   ['needs a program that CI has', `<!-- needs: go -->\n${block('sh', 'ls')}`],
-] as const)('a block that %s is refused', ([, page]) => {
+] as const)('a code block that %s is refused, because no test would run it', ([, page]) => {
   expect(() => shellBlocks(page)).toThrow(/would not be run|not a program that CI lacks/);
 });

@@ -2,7 +2,7 @@
 import { mayBeMissing, toolchains, type Toolchain } from '../setup/toolchain.ts';
 
 export interface ShellBlock {
-  /** The heading above it, without its number. */
+  /** The heading above the block, without its number. */
   readonly section: string;
   readonly script: string;
 }
@@ -11,15 +11,16 @@ export interface ShellBlock {
 const notCommands = ['text', 'json', 'yaml', 'ts'];
 
 /**
- * The gate itself runs these (.ci/run), and a test must not: they would replace `node_modules` and
- * `dist` under the other tests. test/e2e/demo.test.ts runs the command behind `npm run demo`.
+ * CI runs these commands itself (.ci/run). A test must not, because they would replace
+ * `node_modules` and `dist` while other tests run. test/e2e/demo.test.ts runs the command behind
+ * `npm run demo`.
  */
 const runByTheGate = ['npm ci && npm run build', 'npm run demo', 'npm run quickstart', 'npm test'];
 
-/** It needs servers with sshd, on which test/e2e/machines/ runs it. */
+/** This command needs servers with sshd, so test/e2e/machines/ runs it. */
 const runOnMachines = /^quorumshift migrate .*--ssh /;
 
-/** They need the running demo, against which test/e2e/demo.test.ts runs the README's blocks. */
+/** These commands need the running demo, so test/e2e/demo.test.ts runs them. */
 export const runInDemo: RegExp =
   /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*|^.* status prod\n.* resume prod$/m;
 

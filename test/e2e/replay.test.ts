@@ -54,7 +54,7 @@ const advice =
     : 'no release has this generation yet, so run "npm run histories"';
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
-/** How each recorded migration goes. */
+/** The steps of each recorded migration. */
 const runs: Readonly<Record<string, (replica: MigratingReplica) => Promise<void>>> = {
   finalized: async (replica) => replica.end(await replica.begin(), 'finalized'),
   'rolled-back-from-soak': async (replica) => {
@@ -72,7 +72,7 @@ const runs: Readonly<Record<string, (replica: MigratingReplica) => Promise<void>
   },
 };
 
-/** Of the replica that a storage host serves: there, compared in the soak, and back. */
+/** A live migration that cuts over, is validated in the soak, and is rolled back. */
 const liveRun = 'live-rolled-back-from-soak';
 
 async function recordLive(environment: MigrationEnvironment): Promise<void> {
@@ -97,11 +97,11 @@ async function recordLive(environment: MigrationEnvironment): Promise<void> {
   }
 }
 
-/** A cluster whose first member is rolled back and tried again, then all moved. */
+/** A rollout whose first member is rolled back and retried, after which all members migrate. */
 const clusterRuns = {
   'cluster-audited': clusterWorkflowId('kv'),
   'group-lease': groupLeaseWorkflowId('kv'),
-  /** One of its members' migrations. */
+  /** The migration of one of the cluster's members. */
   coordinated: replicaWorkflowId({ cluster: 'kv', member: 'n1' }),
 };
 
@@ -122,14 +122,14 @@ async function recordCluster(environment: ClusterEnvironment): Promise<void> {
   await environment.until('its pause is lifted', ({ paused }) => !paused);
   await resumeAsAdvised(client, 'kv');
   await environment.outcome();
-  // It ends by itself, once nobody has asked for a while.
+  // The lease's workflow ends by itself after it has been idle for a while.
   const lease = environment.temporal.workflow.getHandle(clusterRuns['group-lease']);
   await lease.result();
 }
 
 describe('the current workflow code', () => {
   test.runIf(update)(
-    'writes the histories of a schedule anew',
+    'an update records the histories of a schedule, the plans and the queries',
     { timeout: timeLimits.journey },
     async () => {
       const environment = await FleetEnvironment.create({ machines: 3, clusters: ['a', 'b', 'c'] });
@@ -151,7 +151,7 @@ describe('the current workflow code', () => {
   );
 
   test.runIf(update).each(Object.entries(recordedFleets))(
-    'writes the histories of %s anew',
+    'an update records the histories of %s',
     { timeout: timeLimits.journey },
     async (_, { record, runs: kept, ...shape }) => {
       const environment = await FleetEnvironment.create({ machines: 3, ...shape });
@@ -167,7 +167,7 @@ describe('the current workflow code', () => {
     },
   );
 
-  test.runIf(update)('writes the histories of signed runs anew', async () => {
+  test.runIf(update)('an update records the histories of signed runs', async () => {
     const given = { machines: 1, clusters: ['a', 'b'], withPrograms: ['a'] };
     const environment = await FleetEnvironment.create(given);
     try {
@@ -182,7 +182,7 @@ describe('the current workflow code', () => {
     }
   });
 
-  test.runIf(update)('writes the histories of a rollout anew', async () => {
+  test.runIf(update)('an update records the histories of a cluster’s rollout', async () => {
     const environment = await ClusterEnvironment.start();
     try {
       await recordCluster(environment);
@@ -194,7 +194,7 @@ describe('the current workflow code', () => {
     }
   });
 
-  test.runIf(update)('writes the histories anew', async () => {
+  test.runIf(update)('an update records the histories of single migrations', async () => {
     const environment = await MigrationEnvironment.create({
       ...(await sharedTemporal()),
       hasBarriers: true,
@@ -219,7 +219,7 @@ describe('the current workflow code', () => {
     }
   });
 
-  test('replays its histories', async () => {
+  test('every workflow type has a recorded history, and the current code replays all of them', async () => {
     const present = historiesIn(histories);
     expect(present.map((file) => basename(file, '.json.gz')).toSorted()).toEqual(
       [
@@ -232,7 +232,7 @@ describe('the current workflow code', () => {
       ].toSorted(),
     );
     const types = await replay(present, await workflowBundle());
-    // Whoever adds a workflow records a run of it.
+    // Every new workflow needs a recorded history.
     expect(types).toEqual(new Set(Object.keys(workflows)));
   });
 });
@@ -270,7 +270,7 @@ async function replay(
   return new Set(stored.map(({ history }) => typeOf(history)));
 }
 
-/** Appends an entry to the published target: it is whole and sound, and not the source's state. */
+/** Appends an entry to the published target, which stays valid but differs from the source. */
 async function alterTarget({ target }: MigrationState): Promise<void> {
   const families = defaultFamilies();
   const instance = await families.open(urisNow(families, target), 'read-write', {

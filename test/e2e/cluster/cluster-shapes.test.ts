@@ -18,8 +18,8 @@ import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
 const minuteMs = 60_000;
 
 /**
- * Windows in real time by QUORUMSHIFT_LONG=1 alone: test/e2e/time-skipping/clusters.test.ts skips
- * theirs.
+ * The tests of maintenance windows wait in real time, and run only with QUORUMSHIFT_LONG=1.
+ * test/e2e/time-skipping/clusters.test.ts tests windows with skipped time.
  */
 describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', () => {
   let environment: ClusterEnvironment;
@@ -38,7 +38,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     return Promise.all(environment.members.map((member) => environment.runsNextProgram(member)));
   }
 
-  test('in two stages is refused without a hook, rolls back only a member whose new program fails, and continues after an abandon [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]', async () => {
+  test('a rollout of storage and then programs is refused without a replace hook, rolls back only the member whose new program fails, and can be resumed after an abandon [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]', async () => {
     const { kv, client, members } = environment;
     const order = await environment.inOrder();
     const [, second = '', leader = ''] = order;
@@ -48,7 +48,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     const rollout = await environment.rollout({
       shape: 'staged',
       onFailure: 'rollback-replica',
-      // In the second step, when another leads, it is the first.
+      // This member is first in the second stage, because another member leads by then.
       order: [leader],
     });
     const { rolloutId } = rollout;
@@ -117,7 +117,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   });
 
   test.runIf(isLong)(
-    'that only upgrades programs takes the leader last, and loses no write under load [ROLL-1] [ROLL-3] [ROLL-4] [ROLL-5]',
+    'a rollout that only upgrades programs takes the leader last, and loses no write under load [ROLL-1] [ROLL-3] [ROLL-4] [ROLL-5]',
     async () => {
       const { kv, client, members } = environment;
       const order = await environment.inOrder();
@@ -143,7 +143,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'rolls all members back, the newest first, if a probe fails after a cutover and the policy says so [ROLL-6] [OPS-2]',
+    'if a probe fails after a cutover, the policy "rollback-cluster" rolls all migrated members back, the newest first [ROLL-6] [OPS-2]',
     async () => {
       const { kv, client } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -174,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'with "detach" drops the mirror of a member that awaits approval when the window closes, and waits for the next window [ROLL-6] [OPS-3]',
+    'when the maintenance window closes while a member awaits approval, the policy "detach" drops its mirror, and the rollout retries in the next window [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
@@ -190,7 +190,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
       await environment.until('the first waits', waitsForWord(first));
       await environment.kill('control');
       await environment.runWithoutStore();
-      // News: the window is looked at anew.
+      // Any request makes the workflow check the window again.
       await client.throttle('kv', null);
       const away = await environment.until(
         'nobody knows of the window',
@@ -225,7 +225,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'begins when its window opens, and keeps a mirror until the next window if it closes before the cutover [ROLL-6] [OPS-3]',
+    'a rollout begins when its maintenance window opens, and keeps a mirror until the next window if this one closes before the cutover [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
@@ -261,10 +261,11 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'whose second stage is rolled back keeps the migrated storage, ends as "partly", and continues at a new start [ROLL-1] [ROLL-6]',
+    'if only the program upgrade of a two-stage rollout is rolled back, the storage stays migrated, the outcome is "partly", and a new start finishes the upgrade [ROLL-1] [ROLL-6]',
     async () => {
       const { client, members } = environment;
-      // An earlier test may have left it running. A new file would fail the first stage's probes.
+      // An earlier test may have left the next program running. Replacing its file would fail the
+      // first stage's probes.
       for (const member of members) {
         const isThere = existsSync(join(environment.kv.directory(member), 'program-next'));
         if (!isThere) await environment.putNextProgram(member);

@@ -16,7 +16,7 @@ import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 
-describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a cluster', () => {
+describe.skipIf(missing('temporal') || missing('go'))('the rollout of a cluster', () => {
   let environment: ClusterEnvironment;
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
     status.refusals.some((refusal) => refusal.kind === kind && refusal.member === member);
 
   test(
-    'under load, the leader goes last, its transfer is the only election, no write is lost, and each decision is audited [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
+    'a rollout under load migrates the leader last, causes only one election, loses no write, and audits each decision [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;
@@ -104,14 +104,14 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       for (const [i, journal] of journals.entries()) {
         const proof = journal.findLast(({ info }) => info?.proof !== undefined)?.info?.proof;
         expect([proof, granted[i]?.decision?.by]).toEqual([cutovers[i]?.digests[1], who]);
-        // On the record's side each is durable before its change, and here before that.
+        // The audit line is written before the journal's line, which is durable before the cutover.
         expect(Date.parse(cutovers[i]?.at ?? '')).toBeLessThan(Date.parse(granted[i]?.at ?? ''));
       }
     },
   );
 
   test(
-    'a start or a cutover waits for, and names, a member that is down, lags or is in transition, and a pending membership change [ROLL-2] [ROLL-3] [I14]',
+    'a rollout waits, and reports why, while a member is down, lags or has another migration, or a membership change is pending [ROLL-2] [ROLL-3] [I14]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, migrations } = environment;
@@ -153,12 +153,12 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
         await client.approve('kv');
         await environment.until('the member that is down', refused('unreachable', second));
         await environment.write(40);
-        // Its host hangs: the node answers, and takes nothing more.
+        // The member's storage host hangs, so the node answers but appends no more entries.
         kv.signal(`${second} host`, 'SIGSTOP');
         kv.signal(`${second} node`, 'SIGCONT');
         const lags = await environment.until('the member that lags', refused('lagging', second));
         expect(stagesOf(lags)[first]).toBe('moving');
-        // Nobody but the leader can append; heartbeats go on, so it leads.
+        // Only the leader can append now. It remains the leader, because heartbeats continue.
         kv.signal(`${first} host`, 'SIGSTOP');
         changed = kv.changeNothing(leader);
         await environment.until('the change', refused('change-pending', leader));
@@ -172,9 +172,9 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
     },
   );
 
-  // What each decision is, tables prove (test/workflows); that they fit, the simulator.
+  // Tables in test/workflows check each decision, and the simulator checks them together.
   test.runIf(isLong)(
-    'a member that was paused during its probe continues after an abandon and a resume [ROLL-5] [OPS-3]',
+    'a rollout that is paused during a member’s probe and then abandoned is still paused when it continues, and can be finished [ROLL-5] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client } = environment;
@@ -188,7 +188,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       if (proof == null) throw new Error('no proof');
       kv.signal(`${first} node`, 'SIGSTOP');
       try {
-        // As its rollout would say it, which sees that the node is away.
+        // The test sends the approval itself, because the rollout sees that the node is down.
         await environment.temporal.workflow
           .getHandle(replicaWorkflowId(replica))
           .signal(memberOrderSignal, { order: 'approveCutover', proof, by: 'test', operationId });
@@ -214,7 +214,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
   );
 
   test(
-    'a member’s own rollback stops the rollout, which can retry it, and then roll all back, the newest first [ROLL-6] [OPS-3]',
+    'rolling back one member stops the rollout, a resume retries that member, and a cluster rollback then undoes all members, the newest first [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
@@ -293,7 +293,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
   );
 
   test.runIf(isLong)(
-    'after a member’s rollback, a skip and an abandon, the continued run proceeds until its deadline [ROLL-5] [ROLL-6] [OPS-3]',
+    'an abandoned rollout remembers its pause and its skipped member when it continues, and a later rollout is rolled back at its deadline [ROLL-5] [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
@@ -317,7 +317,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       });
       const replica = { cluster: 'kv', member: second };
       expect((await migrations.status(replica)).run).toBe('running');
-      // The same, but for who asks.
+      // The input is the same, except for the requester.
       await expect(client.start({ ...rollout, requestedBy: 'another' })).rejects.toThrow(
         /test abandoned it: another day.*cluster resume kv --lift \w{8}/,
       );
@@ -329,7 +329,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
       await client.resume('kv');
       const all = await environment.until('all soak', ({ stage: is }) => is === 'soaking');
       expect(stagesOf(all)[first]).toBe('skipped');
-      // The very migration that went on without its rollout.
+      // The rollout has adopted the migration that kept running after the abandon.
       expect(idOf(all, second)).toBe(idOf(mixed, second));
       await client.finalize('kv');
       expect(await environment.outcome()).toBe('partly');
@@ -365,11 +365,11 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
         expect.stringContaining(`start by test: ${late.rolloutId}: `),
       ]);
       const begun = lines.filter(({ action }) => action === 'begin').map(({ reason }) => reason);
-      // Where the second had begun already it stood back for the first one's way back.
+      // If the second member had begun, it gave way to the first one's rollback and began again.
       const again = idOf(mixed, second)?.endsWith('-s2') ? [second] : [];
       const ids = [first, second, leader].map((member) => `${member} (${rollout.rolloutId}-s1)`);
       ids.push(...again.map((member) => `${member} (${rollout.rolloutId}-s2)`));
-      // Not again by the run that goes on.
+      // The continued run has not begun any member a second time.
       expect(begun.toSorted()).toEqual([...ids, `${next} (${late.rolloutId}-s1)`].toSorted());
       const why = 'the rollout’s deadline has passed';
       const rest = [first, second, leader].filter((member) => member !== next).toSorted();
@@ -382,7 +382,7 @@ describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a clust
   );
 
   test.runIf(isExhaustive)(
-    'a run that is terminated with a member in each state, while every process is killed, continues under its id [OPS-1] [OPS-6]',
+    'after a rollout is terminated midway and every process is killed, starting it again finishes the same migrations and loses no write [OPS-1] [OPS-6]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;

@@ -53,7 +53,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
 
   const lastLine = async () => (await plane.auditLines({}, 1))[0]?.seq;
 
-  test('is refused as a whole if one schedule is wrong, with its line [OPS-26]', async () => {
+  test('a fleet file with an invalid schedule is refused as a whole, and the error names the line [OPS-26]', async () => {
     const wrong = { when: { cron: ['never'] }, fleet: 'x', policy: weekly.policy };
     const typo = { ...weekly, selection: { clusters: ['c'] } };
     expect(await apply({ wrong, weekly, typo })).toMatch(
@@ -62,7 +62,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     await expect(plane.inventory()).rejects.toMatchObject({ code: 'request.not-found' });
   });
 
-  test('is previewed, applied once by two jobs at once, and planned [OPS-26]', async () => {
+  test('a dry run previews a fleet file, two concurrent jobs apply it only once, and its schedule can then be planned [OPS-26]', async () => {
     expect(await apply({ weekly }, '--dry-run')).toMatch(
       /^16 create +cluster a.*create +schedule weekly\n.*covers 6 members.*wave-2: b/s,
     );
@@ -77,7 +77,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     expect(await fleet.cli('schedule', 'plan', 'weekly')).toMatch(plan);
   });
 
-  test('shows a failed run as such, and reports each member once it has ended [OPS-27]', async () => {
+  test('a schedule shows that its run has failed, and the report lists each member only after the run has ended [OPS-27]', async () => {
     await fleet.breakProbe('b');
     const started = await plane.schedules.start('weekly');
     await expect
@@ -102,7 +102,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     expect((await run('report', 'prod', '-o', 'csv')).trimEnd().split('\n')).toHaveLength(7);
   });
 
-  test('does not undo the migration, although it has the old sources [OPS-26]', async () => {
+  test('applying a fleet file that still has the old sources keeps the migrated sources in the inventory [OPS-26]', async () => {
     expect(await run('inventory', 'diff', 'inventory.yaml')).toMatch(/^4 .*elsewhere +a\/n2/s);
     expect(await run('inventory', 'update')).toMatch(/^0 /);
     expect(await apply({ weekly }, '--dry-run')).toMatch(/^0 note +a\/n2 keeps the source \S+-new/);
@@ -120,7 +120,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
   });
 
   test.skipIf(missing('chromium'))(
-    'has its runs plotted on the page, with links to their reports',
+    'the web page plots a schedule’s runs, and links to their reports',
     async () => {
       const browser = await TestBrowser.start();
       onTestFinished(() => browser.close());
@@ -137,7 +137,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     },
   );
 
-  test('keeps a pause, and prunes only the schedules that it has declared [OPS-26]', async () => {
+  test('applying a fleet file keeps a schedule’s pause, and --prune deletes only schedules that the file has declared [OPS-26]', async () => {
     await plane.schedules.pause('weekly', 'an incident');
     const changed = { ...weekly, overlap: 'buffer-one', paused: false, note: 'from git' };
     const byHand = { ...weekly, fleet: 'other', followInventory: false };
@@ -148,7 +148,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     expect(said).toMatch(/adopt +schedule adopted.*stays paused.*past is ignored/s);
     const kept = { paused: true, note: 'an incident', overlap: 'buffer-one' };
     expect(await plane.schedules.describe('weekly')).toMatchObject(kept);
-    // A change by hand is drift, and the schedule still belongs to the file.
+    // A manual change counts as drift, and the schedule still belongs to the file.
     await plane.schedules.update('adopted', { selection: { clusters: ['b'] } });
     expect(await apply({ adopted: byHand }, '--dry-run')).toMatch(
       /^16 .*selection.clusters: \["b"\] → \(none\).*adds a.*weekly is no longer/s,

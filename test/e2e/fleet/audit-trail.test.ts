@@ -40,7 +40,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
   const isAway = ({ waiting }: ClusterStatus) => waiting?.reason === away;
 
   test(
-    'while the store is away nothing begins, by name; a pause and a way back hold all the same; killed with lines pending none is lost, none twice [OPS-3] [OPS-4] [I18]',
+    'while the control store is down, no member begins but a pause and a rollback work, and after the worker is killed each audit line is written exactly once [OPS-3] [OPS-4] [I18]',
     { timeout: timeLimits.journey },
     async () => {
       const { clusters: client } = environment;
@@ -61,7 +61,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
         return status.waiting?.kind === 'paused';
       });
       expect(paused.waiting?.reason).toBe(`an operator paused it; ${away}`);
-      // A pause that comes after it counts more, however late its line is.
+      // The later pause overrides the resume, however late the audit lines are written.
       await client.resume('one');
       await client.pause('one');
       await replace(storeless, 'control');
@@ -116,7 +116,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
     },
   );
 
-  test('a fleet that is stopped while the line of a resume is not on record stays stopped [OPS-3] [I18]', async () => {
+  test('a fleet that is stopped while an earlier resume waits for its audit line stays stopped [OPS-3] [I18]', async () => {
     const { client } = environment;
     await environment.kill(storeless);
     await replace('control', 'control');
@@ -141,7 +141,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
   });
 
   test.runIf(isLong)(
-    'killed with each member, and without the store while all go back: every line once, in order, with its proof [OPS-1] [OPS-4]',
+    'although the control worker is killed at each member and the store is down during the rollback, the audit log has every line once, in order, with its proof [OPS-1] [OPS-4]',
     { timeout: timeLimits.journey },
     async () => {
       const { clusters: client } = environment;
@@ -194,7 +194,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
         'rollback by test: too slow',
         'take-back by test: n1 (r1-s1): too slow',
         'take-back by test: n3 (r1-s1): too slow',
-        // It leads by then: that goes first, without the store, too.
+        // n2 leads by then, so its leadership is transferred first, even without the store.
         'transfer-leadership by quorumshift: n2 to n1, in term 3',
         'take-back by test: n2 (r1-s1): too slow',
         'end by quorumshift: r1: rolled-back: too slow',

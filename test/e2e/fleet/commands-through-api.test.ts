@@ -1,4 +1,4 @@
-/** An operator who can reach the API alone: every command, with real machines behind it. */
+/** Runs every command against real machines, as an operator who can reach only the API. */
 import { readFile, writeFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -17,14 +17,14 @@ import { printedLift } from '../support/advised-resume.ts';
 
 const long = { timeout: timeLimits.journey };
 
-/** Nothing listens there. */
+/** Nothing listens on this port. */
 const nobodysPort = await freePort();
 
 describe.skipIf(missing('temporal'))('commands through the API', () => {
   let environment: FleetEnvironment;
   let policy: string[];
   const tokens = new Map<Role, string>();
-  /** A watch of what does not end would outlive us. */
+  /** Ends the watches, which would otherwise outlive the tests if their runs do not end. */
   const ended = new AbortController();
 
   beforeAll(async () => {
@@ -71,14 +71,14 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     eventually(
       `cluster ${cluster} waits: ${kind}`,
       async () => {
-        // A fleet starts it in a moment.
+        // The status may not exist yet, because a fleet starts its cluster a moment later.
         const seen = await environment.clusters.status(cluster).catch(() => null);
         return seen?.status?.waiting?.kind === kind;
       },
       { limitMs: timeLimits.journey },
     );
 
-  test('a stored inventory is required, and an inventory file must match it', long, async () => {
+  test('a plan needs a stored inventory, which a given file must match', long, async () => {
     const none = await as('operate', 'cluster', 'plan', 'a', ...policy);
     expect(none.code).toBe(2);
     const file = environment.path('inventory.yaml');
@@ -93,7 +93,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     const { differences } = (await json('operate', 'inventory', 'diff')) as {
       differences: { kind: string }[];
     };
-    // Nothing has been migrated: the agents know of none, which contradicts nothing.
+    // The agents have no records yet, and a missing record does not contradict the inventory.
     expect(differences.map(({ kind }) => kind)).toEqual(
       Array.from({ length: 6 }, () => 'no-record'),
     );
@@ -115,13 +115,13 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect(refused.code).toBe(2);
     expect(refused.stderr).toContain('error [rollout.invalid]');
     expect(refused.stderr).toMatch(/current inventory in b;/);
-    // Of what does not differ it is no matter.
+    // A plan for a cluster that does not differ is accepted.
     const plan = await json('operate', 'fleet', 'plan', 'f', ...policy, '--clusters', 'a');
     expect(plan).toMatchObject({ clusters: [{ cluster: 'a', members: 3, refusals: [] }] });
   });
 
   test(
-    'a cluster is rolled out, watched and steered according to roles, and refusals are reported',
+    'commands through the API start, watch and steer a cluster’s rollout, and are refused if the token’s role is too low',
     long,
     async () => {
       const start = ['cluster', 'start', 'a', ...policy, '--id', 'r1'];
@@ -153,7 +153,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       expect((await as('operate', ...allowing)).stderr).toContain('error [auth.role]');
       await json('approve', ...allowing);
       expect((await as('operate', 'cluster', 'approve', 'a')).code).toBe(3);
-      // As Temporal itself says it.
+      // The API reports the same rollout as Temporal.
       const [seen, straight] = [await statusOf('a'), await environment.clusters.status('a')];
       expect(seen.status?.rollout).toEqual(JSON.parse(JSON.stringify(straight.status?.rollout)));
       expect(seen.status?.rollout.requestedBy).toMatch(/^operate \(token /);
@@ -167,7 +167,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       expect(code).toBe(0);
       expect(text.trim().split('\n').at(-1)).toContain('"outcome":"finalized"');
       expect(await environment.primaries('a')).toEqual(environment.targets('a'));
-      // Its members are no longer where the inventory has them: nothing is left to do.
+      // The members have moved from the inventory's sources to their targets, so no work is left.
       const clusterPlan = await as('operate', 'cluster', 'plan', 'a', ...policy);
       expect(clusterPlan).toMatchObject({
         code: 0,
@@ -184,7 +184,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
   );
 
   test(
-    'a fleet is started from the stored inventory, stopped, shown as a tree, and rolled back',
+    'commands through the API start a fleet from the stored inventory, show it as a tree, stop it, and roll it back',
     long,
     async () => {
       const started = await json('operate', 'fleet', 'start', 'f', ...policy, '--clusters', 'b');
@@ -211,7 +211,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       expect((await as('operate', 'fleet', 'rollback', 'f')).code).toBe(3);
       const watched = as('view', 'fleet', 'status', '-w', 'f');
       await json('approve', 'fleet', 'rollback', 'f', '--reason', 'another day');
-      // What was stopped takes no step before it is resumed.
+      // A stopped fleet takes no step, even of a rollback, until it is resumed.
       const lift = printedLift((await as('view', 'fleet', 'status', 'f')).text);
       await json('approve', ...lift, '--allow', 'missing-file');
       expect(await environment.outcome('f')).toBe('rolled-back');
@@ -223,7 +223,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     },
   );
 
-  test('a schedule is made and steered by an admin', long, async () => {
+  test('an admin, but not an approver, can create and steer a schedule', long, async () => {
     const times = ['--fleet', 'g', '--cron', '0 4 29 feb *'];
     const create = ['schedule', 'create', 's', ...policy, ...times];
     expect((await as('approve', ...create)).stderr).toContain('error [auth.role]');
@@ -240,7 +240,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect((await as('view', 'schedule', 'show', 's')).code).toBe(3);
   });
 
-  test('a command without an API, or with an invalid URL, says what it lacks', async () => {
+  test('a command reports an unreachable API or an invalid URL, and asks for --inventory if no API is set', async () => {
     const away = ['cluster', 'status', 'a', '--api', `http://127.0.0.1:${nobodysPort}`];
     expect((await as('view', ...away)).stderr).toContain('error [api.unreachable]');
     const wrong = await as('view', 'fleet', 'list', '--api', 'nonsense');
@@ -249,7 +249,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect(none.stderr).toContain('--inventory is required');
   });
 
-  test('the commands use the same typed clients as programs do', async () => {
+  test('the HTTP client’s watch of a finished fleet ends after one report, and an unknown cluster gives a typed error', async () => {
     const plane = new HttpControlPlane({
       url: environment.apiUrl,
       token: tokens.get('view') ?? '',

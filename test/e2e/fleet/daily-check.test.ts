@@ -92,7 +92,7 @@ test.skipIf(missing('temporal'))(
 );
 
 test.skipIf(missing('temporal') || !isExhaustive)(
-  'one slow answer is no problem, but a pause, a clock, a key, a new server and a failed run are [OPS-12]',
+  'the health check ignores one slow answer, but reports a paused schedule, a slow clock, an untrusted key, an unenrolled server and a failed run [OPS-12]',
   { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
@@ -186,7 +186,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
 );
 
 test.skipIf(missing('temporal') || !isExhaustive)(
-  'an ended rollout, a silent workflow and an unreadable schedule hide no problem [OPS-12]',
+  'the health check still reports problems when a cluster’s rollout was abandoned, a workflow does not answer, or a schedule is unreadable [OPS-12]',
   { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({
@@ -230,7 +230,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
 );
 
 test.skipIf(missing('temporal') || !isExhaustive)(
-  'a server that is lost and rebuilt in a rollout is notified once for each remedy, and fails the check [OPS-12]',
+  'when a server is lost and rebuilt during a rollout, each new problem is notified once, and the health check fails [OPS-12]',
   { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({
@@ -260,7 +260,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     await fleet.kill('m2');
     await voters('n1', 'n3');
     await fleet.untilNotified(/n2 has left the Raft configuration/);
-    // Only now, so that no check precedes the rollout's notification.
+    // The inventory is stored only now, so that no check precedes the rollout's notification.
     await cli(`inventory put ${fleet.path('inventory.yaml')}`);
     expect(await cli('fleet health --check')).toMatch(/^a +unhealthy[^]*n2 has left/m);
 

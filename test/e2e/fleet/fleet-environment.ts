@@ -1,8 +1,8 @@
 /**
  * A fleet of small clusters on a few machines, made of real processes: an agent for each machine, a
- * control worker with the store, a Temporal server. The replicas are real instances on disk, which
- * no Raft process serves: they are moved as stopped ones, and an `exec` adapter prints what each
- * member would say of its group.
+ * store worker and a Temporal server. The replicas are real instances on disk, but no Raft process
+ * serves them. They migrate as stopped nodes, and an `exec` adapter prints what each member would
+ * report about its group.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -29,11 +29,11 @@ import { begin, ProductEnvironment, type Beginnings } from '../support/product-e
 import { lightNode } from '../../setup/process-environment.ts';
 
 const members = ['n1', 'n2', 'n3'] as const;
-/** A rollout begins with it, because n1 leads. */
+/** A rollout begins with this member, because n1 leads. */
 const firstMember = 'n2';
 const entries = 10;
 
-/** A control worker that runs workflows alone: where it runs by itself, no store answers. */
+/** The name of a control worker without the store. While it runs alone, the store is down. */
 export const storeless = 'workflows';
 
 type FleetServer = Pick<KillableServer, 'address' | 'namespace' | 'kill' | 'restart' | 'close'>;
@@ -41,15 +41,15 @@ type FleetServer = Pick<KillableServer, 'address' | 'namespace' | 'kill' | 'rest
 interface FleetShape {
   readonly machines: number;
   readonly clusters: readonly string[];
-  /** Those of them whose members have programs that can be stopped and replaced. */
+  /** The clusters whose members have programs that can be stopped and replaced. */
   readonly withPrograms?: readonly string[];
-  /** Those of them in which only n2 is left to migrate, for tests of fleets and schedules. */
+  /** The clusters in which only n2 is left to migrate, for tests of fleets and schedules. */
   readonly withOneLeft?: readonly string[];
-  /** Which release's command a process is, by its name; `cli` for the commands of operators. */
+  /** Returns the executable for a process's name. The name `cli` stands for operators' commands. */
   readonly commandOf?: (name: string) => string;
   /** By default `rocksdb`, whose current format the first releases cannot read. */
   readonly sourceFamily?: string;
-  /** Instead of a development server. */
+  /** The Temporal server to use instead of a development server. */
   readonly server?: FleetServer;
 }
 
@@ -64,10 +64,10 @@ export class FleetEnvironment extends ProductEnvironment {
   readonly #commandOf: (name: string) => string;
   readonly #sourceFamily: string;
   readonly #placed = new Map<string, Record<string, string>>();
-  /** Of the last process whose name begins with `api` that was named to {@link run}. */
+  /** The URL of the last process that {@link run} started under a name that begins with `api`. */
   apiUrl = '';
 
-  /** With these clusters, of three members each, spread over the machines; nothing runs yet. */
+  /** Spreads clusters of three members each over the machines. Starts no agent or worker yet. */
   static async create(given: FleetShape): Promise<FleetEnvironment> {
     const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
     const server = given.server ?? (await KillableServer.start(bin));
@@ -125,8 +125,8 @@ export class FleetEnvironment extends ProductEnvironment {
 
   /**
    * Terminates an approved rollout of a cluster with programs, so that its first member waits at
-   * the cutover. A rollout that runs would not leave it there (AVAIL-5). The store then gets a
-   * pause that has reached nobody, so that the member still waits when the rollout continues.
+   * the cutover. A running rollout would not leave the member there (AVAIL-5). Then stores a pause
+   * that no workflow has received, so that the member still waits when the rollout continues.
    */
   async leaveAtCutover(cluster: string, rolloutId?: string) {
     const hold = await this.holdStop(cluster);
@@ -152,7 +152,7 @@ export class FleetEnvironment extends ProductEnvironment {
     await store.close();
   }
 
-  /** What the cluster's members say from now on, whoever leads. */
+  /** Changes the Raft state that the cluster's members report, whichever of them leads. */
   async changeViews(cluster: string, change: object): Promise<void> {
     for (const leader of [...members, 'now']) {
       for (const member of members) {
@@ -178,7 +178,7 @@ export class FleetEnvironment extends ProductEnvironment {
     return new RecordStore({ files: nodeFileLayer, stateDir, replica, now: () => new Date() });
   }
 
-  /** Where the record of each member that is to migrate says that it lies. */
+  /** Returns the primary that the record names, for each member that is to migrate. */
   async primaries(cluster: string): Promise<(string | null)[]> {
     return Promise.all(
       this.#toMigrate(cluster).map(async (member) => {
@@ -209,7 +209,7 @@ export class FleetEnvironment extends ProductEnvironment {
     return indexes;
   }
 
-  /** Writes the policy, and returns what a start by command is given. */
+  /** Writes the policy, and returns the options for a start command. */
   async files(policy: Readonly<Record<string, unknown>>, name = 'policy.yaml'): Promise<string[]> {
     const target = `rocksdb://${this.path('data', '{host}', '{cluster}-{member}-new')}`;
     const replica = { probeEverySeconds: null };
@@ -218,7 +218,7 @@ export class FleetEnvironment extends ProductEnvironment {
     return ['--inventory', this.path('inventory.yaml'), '--policy', this.path(name)];
   }
 
-  /** A rollout of the cluster alone; its sources are kept until it is told to finalize. */
+  /** Starts a rollout without a fleet. The sources are kept until a finalize is requested. */
   async startCluster(
     cluster: string,
     policy: Readonly<Record<string, unknown>> = {},
@@ -244,7 +244,7 @@ export class FleetEnvironment extends ProductEnvironment {
     return stdout;
   }
 
-  /** Starts processes and waits until they are ready; {@link storeless}, too. */
+  /** Starts processes, which may include {@link storeless}, and waits until they are ready. */
   async run(names: readonly string[] = this.processes): Promise<void> {
     await Promise.all(names.map((name) => this.#runOne(name)));
   }
@@ -278,7 +278,7 @@ export class FleetEnvironment extends ProductEnvironment {
     );
   }
 
-  /** kill -9 of everything at once, the Temporal server included. */
+  /** Kills all processes at once with SIGKILL, including the Temporal server. */
   override async killAll(): Promise<void> {
     await Promise.all([this.#server.kill(), super.killAll()]);
   }
@@ -296,17 +296,17 @@ export class FleetEnvironment extends ProductEnvironment {
     await this.run();
   }
 
-  /** The fleet's status once it is as `holds` says. */
+  /** Waits until the fleet's status satisfies `holds`, and returns that status. */
   until(fleet: string, what: string, holds: (status: FleetStatus) => boolean) {
     return this.statusOnce(() => this.client.status(fleet), what, holds);
   }
 
-  /** Likewise, a cluster's. */
+  /** Waits until the cluster's status satisfies `holds`, and returns that status. */
   untilCluster(cluster: string, what: string, holds: (status: ClusterStatus) => boolean) {
     return this.statusOnce(() => this.clusters.status(cluster), what, holds);
   }
 
-  /** Likewise, that of one replica's migration. */
+  /** Waits until the migration's status satisfies `holds`, and returns that status. */
   untilReplica(replica: ReplicaName, what: string, holds: (status: MigrationStatus) => boolean) {
     return this.statusOnce(() => this.migrations.status(replica), what, holds);
   }
@@ -388,7 +388,7 @@ export class FleetEnvironment extends ProductEnvironment {
     await instance.close();
   }
 
-  /** What members say while each of them leads; at first it is n1. */
+  /** Writes what the members report under each possible leader. At first, n1 leads. */
   async #writeViews(cluster: string): Promise<void> {
     for (const leader of members) {
       const directory = this.path('views', cluster, leader);
@@ -429,7 +429,7 @@ export class FleetEnvironment extends ProductEnvironment {
           roots: [this.path('data', host)],
           hostAdminSocket: this.path('no-host.sock'),
           reserveBytes: 0,
-          // Tests run as anyone, and in sandboxes whose init shows nothing.
+          // Tests may run as any user, and in sandboxes whose init process cannot be inspected.
           mayNotLook: 'pass-over',
           signing: { enforce: false },
           replicas,
@@ -468,7 +468,7 @@ export class FleetEnvironment extends ProductEnvironment {
     };
   }
 
-  /** A database that opens without a thread of its own: a migration opens it many times. */
+  /** The default family opens without a thread of its own, and a migration opens it many times. */
   #source(cluster: string, member: string): string {
     if (!this.#toMigrate(cluster).includes(member)) return this.target(cluster, member);
     return `${this.#sourceFamily}://${this.path('data', this.#hostOf(cluster, member), `${cluster}-${member}`)}`;

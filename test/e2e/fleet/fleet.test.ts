@@ -11,29 +11,29 @@ import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 import { resumeAsAdvised } from '../support/advised-resume.ts';
 
-/** Of a loaded machine; alone it takes a minute. */
+/** The limit allows for a loaded machine. On an idle one, a test takes a minute. */
 const long = { timeout: timeLimits.journey };
 
 const minuteMs = 60_000;
 
-/** Of a loaded machine, to end what is due. */
+/** The time that a loaded machine may need to end a rollout after its deadline. */
 const slackMs = 60_000;
 
-/** Twenty by QUORUMSHIFT_LONG=1: they take two minutes. */
+/** The first fleet has twenty clusters only with QUORUMSHIFT_LONG=1, as they take two minutes. */
 const most = isLong ? 20 : 4;
 
 function named(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`);
 }
 
-describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow', () => {
+describe.skipIf(missing('temporal'))('the rollout of a fleet', () => {
   const first = named('a', most);
   const second = named('b', 2);
   const third = named('c', 3);
   const inTwoSteps = named('d', isLong ? 3 : 0);
   /**
-   * Windows and deadlines in real time; in skipped time, test/e2e/time-skipping/fleets.test.ts has
-   * them always.
+   * These clusters test windows and deadlines in real time. test/e2e/time-skipping/fleets.test.ts
+   * always tests them with skipped time.
    */
   const nightly = named('e', isLong ? 3 : 0);
   const again = named('f', 1);
@@ -64,7 +64,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     const [, unwell = ''] = nightly;
     await environment.changeViews(unwell, { changePending: true });
     const nowMs = Date.now();
-    // Not before it has been seen to wait.
+    // The window opens late enough for the test to see the rollout wait.
     opensMs = Math.ceil((nowMs + 30_000) / minuteMs) * minuteMs;
     const deadlineSeconds = Math.round((opensMs - nowMs) / 1000) + 75;
     const timeOf = (atMs: number) => new Date(atMs).toISOString().slice(11, 16);
@@ -86,7 +86,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   afterAll(async () => environment.close());
 
   test(
-    'its canary fails and the budget stops it; mended it goes on; everything is killed at once; it ends [ROLL-6] [OPS-1] [I13] [I18]',
+    'a failed canary stops the fleet, which continues after a repair and finishes although all processes are killed at once [ROLL-6] [OPS-1] [I13] [I18]',
     long,
     async () => {
       const { client } = environment;
@@ -111,7 +111,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       expect(text).toContain(`budget: 1 of ${most} clusters failed`);
 
       await environment.mend(canary);
-      // So it cannot end before the kill.
+      // The pending change keeps the rollout from ending before the kill.
       await environment.changeViews(last, { changePending: true });
       await client.resume('prod');
       await environment.until('prod', 'two are done', ({ counts }) => counts.finalized >= 2);
@@ -133,7 +133,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       } finally {
         await store.close();
       }
-      // Sent by the store's sender, some time after the workflow has put them down.
+      // The store worker sends a notification some time after the workflow has stored it.
       const notices = await eventually('the end is told of', async () => {
         const text = await readFile(environment.path('notices'), 'utf8');
         return /has ended: finalized/.test(text) ? text : null;
@@ -143,7 +143,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   );
 
   test(
-    'by the same inventory once more, as a schedule does it: clusters that are at their target are passed over [ROLL-2]',
+    'a second fleet rollout from the same inventory does not migrate the clusters that are at their target again [ROLL-2]',
     long,
     async () => {
       const { migrations } = environment;
@@ -163,7 +163,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   );
 
   test(
-    'waves wait for approval; the workflow is terminated and started again: it goes on with what has soaked; then all is rolled back, the latest first [ROLL-6] [OPS-6]',
+    'a fleet that is terminated between two waves and started again keeps its soaking cluster, and a later rollback returns all clusters to their sources [ROLL-6] [OPS-6]',
     long,
     async () => {
       const { client, temporal } = environment;
@@ -209,7 +209,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   );
 
   test(
-    'a request that comes twice counts once; a cluster is skipped; a stop holds everything until it is resumed [OPS-3]',
+    'a fleet audits a repeated stop once, stays stopped until it is resumed, and leaves a skipped cluster untouched [OPS-3]',
     long,
     async () => {
       const { client } = environment;
@@ -265,7 +265,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   );
 
   test.runIf(isLong)(
-    'clusters that move in two steps are finalized wave by wave in both, and take a slot for each [ROLL-1] [ROLL-6]',
+    'in a two-stage fleet rollout, every cluster finishes both stages, and only one cluster at a time upgrades its programs [ROLL-1] [ROLL-6]',
     long,
     async () => {
       const files = await environment.files({
@@ -283,7 +283,8 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
           lastEnded: { id: 'r4-b1', result: 'finalized' },
         });
       }
-      // Of the two whose storages were finalized at once, each moves all its programs in its turn.
+      // Two clusters finalized their storage together, but upgrade their programs one after the
+      // other.
       const moved: string[] = [];
       const store = await openControlStore(environment);
       try {
@@ -301,7 +302,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
   );
 
   test.runIf(isLong)(
-    'a fleet begins as its window opens, whatever was killed meanwhile; at its deadline what has not begun is left [OPS-6]',
+    'a fleet begins when its window opens although processes were killed meanwhile, and at its deadline skips the clusters that have not begun [OPS-6]',
     long,
     async () => {
       const { client, temporal } = environment;
@@ -313,7 +314,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const finalized = outcome === 'finalized' ? 1 : 0;
       expect(counts).toMatchObject({ finalized, failed: 0 });
       expect(counts.rolledBack).toBeLessThanOrEqual(outcome === 'rolled-back' ? 1 : 0);
-      // It skips the second cluster, which is unhealthy and untouched (ROLL-7).
+      // The fleet skips the second cluster, which is unhealthy and untouched (ROLL-7).
       expect(counts.skipped).toBe(counts.begun - finalized - counts.rolledBack);
       expect(counts.begun).toBeLessThanOrEqual(finalized + 1);
       const { closedAt } = await client.status('night');

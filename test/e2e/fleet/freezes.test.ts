@@ -26,7 +26,7 @@ async function open(shape: Omit<Parameters<typeof FleetEnvironment.create>[0], '
     return {
       ...created,
       lift: () => fleet.cli('freeze', 'lift', id),
-      /** Until then, a workflow may act on an earlier answer of the store. */
+      /** Waits out the time in which a workflow may still act on an earlier answer of the store. */
       untilKnown: () => eventually('its time', async () => Date.now() > createdMs + freezesFreshMs),
     };
   };
@@ -34,7 +34,7 @@ async function open(shape: Omit<Parameters<typeof FleetEnvironment.create>[0], '
 }
 
 describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourney }, () => {
-  test('lets a stopped member start, and holds each later step of its cluster', async () => {
+  test('a freeze lets a member that is already stopped finish its restart, and then blocks the next member and the automatic finalize', async () => {
     const { fleet, freeze } = await open({ clusters: ['kv'], withPrograms: ['kv'] });
     const hasBegun = async (member: string) => (await fleet.storeOf('kv', member).read()) !== null;
     const stages = ({ members }: { members: readonly { stage: string }[] }) =>
@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     expect(await fleet.primaries('kv')).toEqual(fleet.targets('kv'));
   });
 
-  test('wakes a waiting run when it is lifted', async () => {
+  test('lifting a freeze signals the rollout that waits for it', async () => {
     const { fleet, freeze } = await open({ clusters: ['kv'] });
     const { lift } = await freeze('--all');
     await fleet.startCluster('kv');
@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     });
   });
 
-  test('holds back no rescue, resume or rollback [AVAIL-6]', async () => {
+  test('a freeze does not block an agent’s restart of a stranded node, a resume or a rollback [AVAIL-6]', async () => {
     const clusters = ['kv', 'back'];
     const { fleet, freeze } = await open({
       clusters,
@@ -121,7 +121,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     expect(await fleet.primaries('back')).toEqual(fleet.sources('back'));
   });
 
-  test('of one cluster holds its wave, and leaves its slot to the others', async () => {
+  test('a frozen cluster delays the next wave, but the other clusters of its own wave still migrate', async () => {
     const clusters = ['a', 'b', 'c'];
     const { fleet, freeze } = await open({ clusters, withOneLeft: clusters });
     const { freeze: made, lift } = await freeze('--cluster', 'a');
@@ -144,7 +144,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     expect(await fleet.storeOf('c', 'n2').read()).toBeNull();
   });
 
-  test('refuses a single migration, holds one that runs, and skips a schedule’s run', async () => {
+  test('a freeze refuses a new migration, blocks the running ones until it is lifted, and skips a scheduled run', async () => {
     const clusters = ['first', 'other'];
     const { fleet, freeze } = await open({ clusters, withOneLeft: clusters });
     const start = (cluster: string) =>
@@ -206,7 +206,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
       expect((await fleet.migrations.result(one)).outcome).toBe('finalized');
   });
 
-  test('is created by a team for its own clusters, even without Temporal [AUTH-2]', async () => {
+  test('a team can freeze only its own clusters, even while Temporal is down, and another team cannot lift that freeze [AUTH-2]', async () => {
     const teams = await TwoTeams.start();
     onTestFinished(() => teams.close());
     const { fleet } = teams;
@@ -254,7 +254,7 @@ describe.skipIf(missing('temporal'))('a freeze', { timeout: timeLimits.longJourn
     ]);
   });
 
-  test.skipIf(missing('chromium'))('is created, shown and lifted on the page', async () => {
+  test.skipIf(missing('chromium'))('the web page creates, shows and lifts a freeze', async () => {
     const { fleet } = await open({ clusters: ['kv'], withOneLeft: ['kv'] });
     const browser = await TestBrowser.start();
     onTestFinished(() => browser.close());

@@ -27,7 +27,7 @@ async function open(shape: Parameters<typeof FleetEnvironment.create>[0]) {
 
 describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, () => {
   test.for(['the control worker', 'Temporal'])(
-    'keeps a fleet from its next node, although %s was down',
+    'an emergency stop that is sent while %s is down keeps the fleet from stopping its next node',
     async (what) => {
       const { fleet, failing, follow } = await open({
         machines: 1,
@@ -50,7 +50,8 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
           : { code: 15, stderr: expect.stringMatching(/pause\s+--local\s+kv\/n2/) },
       );
       await stopHook.release();
-      // Nothing signals this hold, so the cluster goes by the store's last answer for so long.
+      // No signal announces this hold, so the cluster trusts the store's last answer until it
+      // expires.
       if (what === 'Temporal')
         await eventually('the end of that answer', async () => Date.now() > answerExpiresMs);
       await (what === 'Temporal' ? fleet.restartAll() : fleet.run(['control']));
@@ -71,7 +72,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     },
   );
 
-  test('keeps the rescue from the member of a terminated cluster [AVAIL-6]', async () => {
+  test('after a rollout is terminated, the agent restarts a stopped node by itself, unless its migration is paused [AVAIL-6]', async () => {
     const clusters = ['held', 'free'];
     const { fleet, follow } = await open({
       machines: 1,
@@ -108,7 +109,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
   });
 
   test.for(['terminated', 'lost'])(
-    'of a scheduled rollout that was %s keeps the next run from beginning [OPS-13]',
+    'an emergency stop of a scheduled rollout that was then %s makes the schedule skip its next run [OPS-13]',
     async (cause) => {
       const { fleet, failing, follow } = await open({
         machines: 1,
@@ -153,7 +154,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     },
   );
 
-  test('of a member whose agent is cut off is not confirmed, and holds its retry [AVAIL-6]', async () => {
+  test('a pause of a member whose agent is unreachable is reported as unconfirmed, and later pauses the member’s retry [AVAIL-6]', async () => {
     const kv = ['kv'];
     const fleet = await FleetEnvironment.create({
       machines: 1,
@@ -187,7 +188,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     await fleet.untilCluster('kv', 'it ends', ({ outcome }) => outcome === 'finalized');
   });
 
-  test('of a member whose turn has not come names the commands that hold it', async () => {
+  test('a pause of a member that has not begun fails, and suggests pausing or freezing its cluster', async () => {
     const { fleet, failing } = await open({ machines: 1, clusters: ['kv'] });
     await fleet.startCluster('kv', { approval: 'per-cluster' });
     for (const where of [[], ['--local', '--config', fleet.path('m1.json')]])
@@ -196,7 +197,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
       });
   });
 
-  test('of a team is kept while Temporal is down, and its resume can be repeated [AUTH-2]', async () => {
+  test('a repeated resume continues a terminated rollout once, and a team’s pause during a Temporal outage takes effect afterwards [AUTH-2]', async () => {
     const teams = await TwoTeams.start();
     onTestFinished(() => teams.close());
     const { fleet } = teams;
@@ -226,7 +227,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     await fleet.untilCluster('orders', 'it is paused', ({ paused }) => paused);
   });
 
-  test('outlasts the command of a failure’s notification [OPS-18]', async () => {
+  test('the resume command in a failure’s notification does not lift a later pause [OPS-18]', async () => {
     const { fleet, failing, follow } = await open({
       machines: 1,
       clusters: ['kv'],
@@ -247,7 +248,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     );
   });
 
-  test('of a limited caller is judged by the stored input [AUTH-2]', async () => {
+  test('a team may pause a terminated rollout only if the rollout’s stored members belong to that team [AUTH-2]', async () => {
     const teams = await TwoTeams.start();
     onTestFinished(() => teams.close());
     await teams.storeInventory();
@@ -282,7 +283,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     expect(await pause(a)).toMatchObject({ status: 403, body: { code: 'auth.cluster' } });
   });
 
-  test.skipIf(missing('chromium'))('is offered by a page whose status is old', async () => {
+  test.skipIf(missing('chromium'))('an outdated web page still offers pause and stop', async () => {
     const { fleet } = await open({ machines: 1, clusters: ['kv'], withOneLeft: ['kv'] });
     const browser = await TestBrowser.start();
     onTestFinished(() => browser.close());

@@ -11,11 +11,11 @@ import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 const bin = process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '';
 
-/** Machines answer late: the report is there before their records are. */
+/** The machines answer late, so that the report arrives before their records. */
 const setting = { bin, clusters: 1, delayMs: 300, seed: 5, log: quiet };
 
 test.skipIf(missing('temporal'))(
-  'a rollout that is started again goes on, though a last report came before it read the records',
+  'a restarted rollout retries a rolled-back member, even if the member’s last report arrives before the records are read',
   () =>
     withClusters(setting, {}, async ({ temporal }, [rollout]) => {
       if (rollout === undefined) throw new Error('there is one cluster');

@@ -10,7 +10,9 @@ import { eventually, statusOf } from '../support/eventually.ts';
 import { batchesOf, callsOf, haveMoved, rollOut, until } from './small-fleet.ts';
 import { resumeAsAdvised } from '../support/advised-resume.ts';
 
-/** Without eager activities every batch passes the task queue, where a test can take it. */
+/**
+ * Without eager activities, each batch of orders passes the task queue, where a test can take it.
+ */
 const two = {
   names: ['a', 'b'],
   doomed: [],
@@ -18,7 +20,7 @@ const two = {
 };
 
 describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
-  test('arrive though their worker has died, and a cluster that is lost meanwhile has not failed', async () => {
+  test('a fleet’s orders reach its clusters although the sending worker has died, and a cluster that is terminated meanwhile is not reported as failed', async () => {
     const fleet = await rollOut(two, haveMoved);
     const { client, temporal } = fleet;
     const run = temporal.workflow.getHandle(fleetWorkflowId('f'));
@@ -39,7 +41,7 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     expect(notices.filter(({ kind }) => kind === 'failed')).toEqual([]);
   });
 
-  test('are sent again to the cluster that was not reached, and to no other', async () => {
+  test('a fleet sends an order again only to the cluster that did not receive it', async () => {
     const fleet = await rollOut(two, haveMoved);
     const { workflowService, workflow } = fleet.temporal;
     const taskToken = await takeBatch(fleet);
@@ -51,7 +53,7 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     await expect.poll(batches).toContainEqual(['cluster/b']);
   });
 
-  test('are ignored by another rollout of the cluster', async () => {
+  test('a cluster’s rollout ignores an order that was meant for an earlier rollout', async () => {
     const fleet = await rollOut({ names: ['a'], doomed: [] }, haveMoved);
     const cluster = fleet.temporal.workflow.getHandle(clusterWorkflowId('a'));
     const ofEarlier = { rolloutId: 'earlier', operationId: 'late', by: 'fleet/earlier' };
@@ -69,8 +71,9 @@ const arePaused = allWaitFor('paused');
 const goOn = allWaitFor('finalize');
 
 /**
- * Polls as one more control worker, and has the fleet stopped and resumed until it gets a batch.
- * @returns its task token; nothing of it has been sent
+ * Polls like another control worker, and stops and resumes the fleet until it gets a batch of
+ * orders.
+ * @returns the batch's task token. None of its orders has been sent
  */
 async function takeBatch({ client, temporal }: SimulatedFleet): Promise<Uint8Array> {
   const { connection, workflowService } = temporal;

@@ -9,7 +9,7 @@ import { runCli } from '../../cli/run-cli.ts';
 import { printedLift } from '../support/advised-resume.ts';
 import type { FleetEnvironment } from './fleet-environment.ts';
 
-/** For three machines, of which m3 has a/n3 and b/n2. */
+/** A fleet for three machines, of which m3 has a/n3 and b/n2. */
 export const lostMachine = {
   clusters: ['a', 'b'],
   withPrograms: ['b'],
@@ -22,7 +22,7 @@ export const lostMachine = {
   record: replaceMachine,
 };
 
-/** For three machines, of which m2 has a/n2, and m3 has b/n2. */
+/** A fleet for three machines, of which m2 has a/n2, and m3 has b/n2. */
 export const returningMachine = {
   clusters: ['a', 'b'],
   withPrograms: [],

@@ -21,7 +21,7 @@ import { FleetEnvironment } from './fleet-environment.ts';
 const long = { timeout: timeLimits.journey };
 const holder = 'cluster/holder';
 
-describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', () => {
+describe.skipIf(missing('temporal'))('a request during a run’s start', () => {
   const clusters = ['holder', 'a', 'd', 'm'];
   let environment: FleetEnvironment;
   let holds = false;
@@ -95,7 +95,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
   const waitsFor = (kind: string) => (status: ClusterStatus) =>
     status.members.some(({ report }) => report?.waiting?.kind === kind);
 
-  test('a report that comes before a run has begun does no harm', long, async () => {
+  test('a new run accepts a report or rollback that precedes it', long, async () => {
     await environment.leaveAtCutover('a');
     await start('a', { approval: 'per-cluster' });
     const status = await until('a', 'one waits for its cutover', (seen) =>
@@ -110,7 +110,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
     );
     expect(next.members.find(({ stage }) => stage === 'moving')?.member).toBe(report.member);
     await workflow(clusterWorkflowId('a')).terminate('test');
-    // Of a rollout that had been terminated, and is to go back as it begins again.
+    // The rollout was terminated, and gets the rollback together with its new start.
     await startWith(status, 'clusterOrder', rollback);
     // A fleet's rollback waits for the cluster's own pause.
     await until('a', 'it waits', ({ stage, paused }) => stage === 'rolling-back' && paused);
@@ -124,7 +124,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
   });
 
   test(
-    'a pause that comes while the group is looked at lets nobody begin [OPS-3]',
+    'a pause that arrives during the health check of the Raft group keeps every member from beginning [OPS-3]',
     long,
     async () => {
       const fifo = environment.path('views', 'd', 'now', 'n3');
@@ -149,7 +149,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
         seen.members.every(({ standing }) => Date.now() > (standing?.atMs ?? 0) + freshMs),
       );
       await client.resume('d');
-      // It opens once somebody reads it: the group is looked at.
+      // Opening the pipe blocks until the adapter reads it, so the group's check is now running.
       const answer = await open(fifo, 'w');
       await client.pause('d');
       await answer.writeFile(view);
@@ -166,12 +166,12 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
   );
 
   test.runIf(isLong)(
-    'a run that takes a signal and ends without an answer is followed',
+    'a rollout continues if a member’s earlier workflow receives its signal and ends without an answer',
     long,
     async () => {
-      // The first that is begun: n1 leads.
+      // The rollout begins with n2, because n1 leads.
       const n2 = replicaWorkflowId({ cluster: 'm', member: 'n2' });
-      // It answers nobody, as one that is about to end.
+      // This workflow answers no signal, like a migration that is about to end.
       const startSilent = async () => {
         const run = await environment.temporal.workflow.start('groupLease', {
           workflowId: n2,

@@ -14,10 +14,10 @@ import { resumeAsAdvised } from '../support/advised-resume.ts';
 
 const long = { timeout: timeLimits.journey };
 
-/** Never, as far as a test is concerned. */
+/** This time never comes during a test. */
 const yearly = ['--cron', '0 4 29 feb *'];
 
-/** The next time that a month has its first Sunday, or its last. */
+/** Returns the next date that is the first or the last Sunday of this month. */
 function nextSunday(which: 'first' | 'last', month: number): Date {
   const thisYear = new Date().getUTCFullYear();
   const [next] = [thisYear, thisYear + 1].flatMap((year) => {
@@ -32,10 +32,10 @@ function nextSunday(which: 'first' | 'last', month: number): Date {
   return next;
 }
 
-describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () => {
+describe.skipIf(missing('temporal'))('the schedule of a fleet', () => {
   let environment: FleetEnvironment;
   let schedules: ScheduleClient;
-  /** It becomes due while the other tests run. */
+  /** This schedule becomes due while the other tests run. */
   let once: { at: string; made: ScheduleReport };
 
   beforeAll(async () => {
@@ -66,7 +66,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
   const runsOf = async (name: string) => (await schedules.describe(name)).recent;
 
   test(
-    'a run that is due while the fleet is rolled out is left out, and told of; paused, it says why',
+    'a schedule skips a run while its previous run is in progress, and shows the reason when it is paused',
     long,
     async () => {
       const { client } = environment;
@@ -97,7 +97,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     },
   );
 
-  test('a rollout that somebody else has started makes a run leave it alone', long, async () => {
+  test('a schedule skips its run while a manual rollout is open', long, async () => {
     const { client } = environment;
     const given = await create('beside', '--fleet', 'three', '--clusters', 'c', ...yearly);
     const store = await openControlStore(environment);
@@ -118,7 +118,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     expect(await environment.outcome('three')).toBe('finalized');
   });
 
-  test('one under our names that we did not make is none of ours', async () => {
+  test('a Temporal schedule that has our id prefix but another creator is neither shown nor listed', async () => {
     const handle = await environment.temporal.schedule.create({
       scheduleId: scheduleId('foreign'),
       spec: { cronExpressions: ['0 4 29 feb *'] },
@@ -141,7 +141,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     await handle.delete();
   });
 
-  test('what is no time, and a name that is taken, are refused by name', async () => {
+  test('creating a schedule is refused if its time is invalid, missing or past, or its name is taken', async () => {
     const wrong = create('wrong', '--fleet', 'one', '--cron', '61 0 * * *');
     await expect(wrong).rejects.toThrow(/times of schedule wrong are refused/);
     await create('taken', '--fleet', 'one', ...yearly);
@@ -153,7 +153,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     await expect(third).rejects.toThrow(/comment/);
   });
 
-  test('an expression runs when cron would; a schedule of an earlier release says where it does not', async () => {
+  test('a schedule with both day fields runs on either day as cron does, and one from an earlier release warns that it needs both', async () => {
     const days = (times: readonly string[]) => times.map((time) => new Date(time));
     const either = ['--cron', '0 4 1 * mon', '--time-zone', 'Europe/Berlin'];
     const made = await create('either', '--fleet', 'one', ...either);
@@ -188,7 +188,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       says: [/^two runs on/],
     },
   ] as const)(
-    'where clocks of $timeZone are set in month $month, it has $runs runs, and says so',
+    'a time that daylight saving affects in $timeZone in month $month gets $runs runs, with a note unless that is one',
     async ({ timeZone, hour, sunday, month, runs, says }) => {
       const day = nextSunday(sunday, month);
       const cron = ['--cron', `30 ${hour} ${day.getUTCDate()} ${month} *`, '--time-zone', timeZone];
@@ -199,7 +199,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     },
   );
 
-  test('once, at a set time: the rollout is called after that time', long, async () => {
+  test('a one-time schedule runs a rollout that is named after its time', long, async () => {
     const { at, made } = once;
     expect(made).toMatchObject({ when: { at }, next: [at], missed: 0 });
     await eventually('its run has begun', async () => (await runsOf('once')).length > 0);
@@ -211,7 +211,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
   });
 
   test.runIf(isLong)(
-    'a run that was due while the server was away is missed, and told of',
+    'a run that was due while Temporal was down is counted and notified as missed',
     long,
     async () => {
       // The command refuses a time that has passed, and the kill must come before it too.
@@ -219,7 +219,7 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
       await create('missed', '--fleet', 'four', '--clusters', 'a', '--at', at);
       await environment.killAll();
       const lateMs = Date.parse(at) + 65_000 - Date.now();
-      // The catch-up window of a minute has to pass while nothing runs: nothing can be looked at.
+      // The catch-up window of a minute must pass while nothing runs, so there is nothing to poll.
       await new Promise((done) => setTimeout(done, lateMs));
       await environment.restartAll();
       await eventually('the missed run is told of', async () => {

@@ -53,7 +53,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     return undoObstacles({ cluster, client, migrations, ...consent }, false);
   };
 
-  test('to pause a member and stop its fleet outlasts a colleague’s resume', async () => {
+  test('a colleague’s plain resume lifts neither an operator’s pause of a member nor her stop of the fleet', async () => {
     const replica = { cluster: 'kv', member: 'n2' };
     const stopHook = await fleet.holdStop('kv');
     const files = await fleet.files({ finalize: 'manual' });
@@ -83,7 +83,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     expect(await fleet.outcome('prod')).toBe('finalized');
   });
 
-  test('to roll a member back outlasts the end of a colleague’s pause', async () => {
+  test('an operator’s rollback of a member stays in force when a colleague lifts his own pause of the cluster', async () => {
     await fleet.startCluster('back');
     await fleet.untilCluster('back', 'all soak', ({ waiting }) => waiting?.kind === 'finalize');
     expect(await as('bob', 'cluster pause back --reason lunch')).toMatch(/^0 /);
@@ -108,7 +108,7 @@ describe.skipIf(missing('temporal'))('a decision [OPS-16]', { timeout: timeLimit
     await untilStage('back', 'soaking');
   });
 
-  test('to abandon a member outlasts every request that does not name it', async () => {
+  test('an abandoned member continues only after a request that lifts the abandon explicitly', async () => {
     const replica = { cluster: 'left', member: 'n2' };
     const abandon = async (): Promise<void> => {
       await untilStage('left', 'soaking');

@@ -1,10 +1,10 @@
-/** A run notifies by itself if it has no parent, or once its parent no longer does. */
+/** A run sends its own notifications if it has no parent, or its parent no longer sends them. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-describe.skipIf(missing('temporal'))('a failure with a voter down is notified', () => {
+describe.skipIf(missing('temporal'))('the notification of a failure', () => {
   let fleet: FleetEnvironment;
 
   beforeAll(async () => {
@@ -32,14 +32,14 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
     }
   }
 
-  test('once, by a cluster that has no fleet, and not by its member', async () => {
+  test('when a member fails in a cluster without a fleet, only the cluster sends a notification', async () => {
     await fleet.breakProbe('e');
     await fleet.startCluster('e', { undoFailedStart: false });
     await fleet.untilNotified(/^cluster\/e failed: .*probe/);
     expect(await fleet.notices()).toHaveLength(1);
   });
 
-  test('by a cluster that its fleet has skipped, and by one whose fleet has another rollout', async () => {
+  test('a cluster notifies of its own failure once its fleet has skipped it or has begun another rollout', async () => {
     await start('f', 'r1', ['a', 'b']);
     await fleet.clusters.approve('a');
     await fleet.untilNotified(/^fleet\/f failed: .*The rollout of a has stopped/);
@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
     await fleet.untilNotified(/^cluster\/b failed: .*probe/);
   });
 
-  test('by a member whose rollout was terminated', async () => {
+  test('a member notifies of its own failure once its rollout was terminated', async () => {
     const { replica, proof } = await fleet.leaveAtCutover('d');
     await fleet.breakProbe('d');
     await fleet.migrations.pause(replica);

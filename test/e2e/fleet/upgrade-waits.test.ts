@@ -40,13 +40,16 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
   afterAll(() => site.fleet.close());
 
-  /** The first releases have no `finalize`, and the later ones ask before it. */
+  /**
+   * Sends an update directly, because the first releases have no `finalize` command, and the later
+   * ones ask for confirmation.
+   */
   const update = (workflowId: string, name: string, given: object = {}) =>
     site.fleet
       .workflow(workflowId)
       .executeUpdate(name, { args: [{ operationId: `${name}-1`, by: 'ann', ...given }] });
 
-  test('the earlier release leaves runs open', long, async () => {
+  test('the earlier release leaves runs open in every kind of wait', long, async () => {
     const { fleet } = site;
     await fleet.run();
     await Promise.all(['failed', 'single'].map((cluster) => fleet.breakProbe(cluster)));
@@ -127,7 +130,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     await Promise.all(['failed', 'single'].map((cluster) => fleet.mend(cluster)));
   });
 
-  test('two control workers hand everything over, although they are killed', long, async () => {
+  test('upgraded workers take over all runs, although one is killed', long, async () => {
     const { fleet } = site;
     upgradedMs = Date.now();
     await site.handOver();
@@ -137,7 +140,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
   });
 
   test.runIf(!isPrevious)(
-    'its agents bring their nodes back, and get no new step',
+    'agents of an old release restart their stopped nodes, and get no new step until they are upgraded',
     long,
     async () => {
       await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
@@ -149,11 +152,12 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     },
   );
 
-  test('runs that were in progress end without another request', long, async () => {
+  test('runs that were in progress at the upgrade end by themselves', long, async () => {
     const resultOf = (cluster: string) =>
       site.clusters.result({ cluster, rolloutId: `r-${cluster}` });
     expect(await resultOf('moving')).toMatchObject({ outcome: 'finalized' });
-    // It is `partly` if the new workflow has checked the two members that were at their targets.
+    // The outcome is `partly` if the new workflow has checked the two members that were at their
+    // targets.
     expect(['rolled-back', 'partly']).toContain((await resultOf('back')).outcome);
     await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
     const sources = site.fleet.sources('back').map((uri) => `${uri}/log`);
@@ -161,7 +165,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
   });
 
-  test('every hold and failure stands, and the soak keeps its start', long, async () => {
+  test('pauses, stops, failures and a soak’s start survive the upgrade', long, async () => {
     const { timeline } = await site.untilMigration('soaking/n2', waitsFor('soak'));
     expect(timeline?.at(-1)?.startedMs).toBeLessThan(upgradedMs);
     await site.untilCluster('unapproved', waitsFor('approval'));
@@ -179,7 +183,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     if (freeze !== '') await site.untilCluster('frozen', waitsFor('frozen'));
   });
 
-  test('every run ends as it would have [I14]', long, async () => {
+  test('after the upgrade, every waiting run can be finalized [I14]', long, async () => {
     const { fleet, clusters, migrations, fleets } = site;
     await clusters.finalize('soaking');
     await clusters.approve('unapproved');

@@ -1,6 +1,6 @@
 /**
  * A real build of an earlier release migrates real nodes while a client writes, and is upgraded
- * meanwhile. The gate has the previous release, and `--all` the others too.
+ * meanwhile. The previous release is always tested, and `--all` adds the others.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     await site.fleet.close();
   });
 
-  test('the earlier release mirrors a node that writes, and pauses a fleet', long, async () => {
+  test('the earlier release starts a live rollout and pauses a fleet', long, async () => {
     const { fleet } = site;
     await writing.run();
     await fleet.run([...fleet.processes, ...(isPrevious ? ['api'] : [])]);
@@ -52,7 +52,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
     const files = await site.files({ finalize: 'manual' });
     await site.before('schedule', 'create', 'yearly', ...files, ...yearly);
-    // The store that is restored on the way back has `g` as paused, so `yearly` would be skipped.
+    // The store that the downgrade restores has `g` as paused, so `yearly` would be skipped.
     const other = ['--fleet', 'h', ...yearly.slice(2)];
     if (isPrevious) await site.before('schedule', 'create', 'yearly-2', ...files, ...other);
     await site.before('schedule', 'trigger', 'yearly');
@@ -62,7 +62,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     await writing.expectWrites();
   });
 
-  test.runIf(isPrevious)('its program waits for a result over HTTP', async () => {
+  test.runIf(isPrevious)('the old HTTP client reads a status before the upgrade', async () => {
     const entry = pathToFileURL(join(site.earlier, '../../dist/library/http.js')).href;
     const earlier: { HttpControlPlane: typeof HttpControlPlane } = await import(entry);
     const created = await site.before('token', 'create', 'program', '--role', 'view', '-o', 'json');
@@ -72,7 +72,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     overHttp = clusters.result('kv').catch((error: unknown) => error);
   });
 
-  test('two control workers hand everything over, although they are killed', long, async () => {
+  test('upgraded workers take over all runs, although one is killed', long, async () => {
     await site.clusters.approve('kv');
     if (isPrevious) await site.upgrade(['api']);
     await site.handOver();
@@ -80,7 +80,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     await writing.expectWrites();
   });
 
-  test('the nodes that write are migrated, and keep every write [ROLL-5]', long, async () => {
+  test('a live rollout that spans the upgrade loses no write [ROLL-5]', long, async () => {
     // The previous release's agents and storage hosts cut over, and today's end their migrations.
     if (!isPrevious) await writing.upgrade();
     await site.untilCluster('kv', waitsFor('finalize'));
@@ -92,7 +92,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     if (isPrevious) expect(await overHttp).toMatchObject({ outcome: 'finalized' });
   });
 
-  test('the fleet ends after its resume, and nobody was alarmed', long, async () => {
+  test('a fleet paused before the upgrade ends without a false alarm', long, async () => {
     if (!isPrevious) await site.upgrade(site.fleet.machines);
     await resumeAsAdvised(site.fleets, 'g');
     await site.fleets.finalize('g');
@@ -101,7 +101,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     expect(notices).not.toMatch(/interrupted|terminated|is gone|was lost|missed|cannot continue/);
   });
 
-  test('its command starts a run that is served, or is refused', long, async () => {
+  test('only the previous release’s CLI can start a run after an upgrade', long, async () => {
     const started = site.startBefore('later', { finalize: 'per-cluster' });
     if (isPrevious) {
       await started;
@@ -112,9 +112,9 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     expect(refusal).toContain(`no command or client before ${previousRelease}`);
   });
 
-  test.runIf(isPrevious)('its control worker gets no work, and doctor names it', long, async () => {
+  test.runIf(isPrevious)('doctor names an old worker, which gets no work', long, async () => {
     const { fleet } = site;
-    // It would refuse a converted store.
+    // This worker runs without the store, because the earlier release refuses a converted store.
     await fleet.run([storeless]);
     const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
     await site.now('cluster', 'start', 'last', ...files);
@@ -130,7 +130,7 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     expect(workers?.filter(({ identity }) => identity?.includes(previousRelease))).toEqual([]);
   });
 
-  test.runIf(isPrevious)('after going back, runs start and schedules fire', long, async () => {
+  test.runIf(isPrevious)('after a downgrade, runs and schedules work', long, async () => {
     const { fleet } = site;
     await Promise.all(['control', 'second'].map((name) => fleet.kill(name)));
     await Promise.all([storeless, 'api'].map((name) => fleet.kill(name)));

@@ -74,12 +74,12 @@ export class UpgradedSite {
     this.fleets = new FleetClient(options);
   }
 
-  /** Whether the earlier release has the features of this one. */
+  /** Whether the earlier release has the features of `version`. */
   has(version: string): boolean {
     return !isOlder(this.#version, version);
   }
 
-  /** As the fleet's `files`, with a policy file of its own, so that commands can run at once. */
+  /** Like `fleet.files`, but writes a separate policy file, so that commands can run at once. */
   files(policy: Readonly<Record<string, unknown>>): Promise<string[]> {
     return this.fleet.files(policy, `policy-${randomUUID()}.yaml`);
   }
@@ -107,7 +107,7 @@ export class UpgradedSite {
     return (await run).stdout;
   }
 
-  /** The options of a start for the cluster's member n2, or for one of a cluster that has three. */
+  /** Returns a start's options for n2, or for any member if all three are left to migrate. */
   placeOf(cluster: string, member: string): string[] {
     const target = this.fleet.target(cluster, member);
     const [, host = ''] = /\/data\/(m\d+)\//.exec(target) ?? [];

@@ -24,7 +24,7 @@ export class WritingCluster {
   readonly #agents = new ReadyProcesses();
   #writer: KvWriter | undefined;
 
-  /** The example runs in a checkout of links, so that its storage hosts can be upgraded. */
+  /** Starts the example in a checkout of symbolic links, so its storage hosts can be upgraded. */
   static async start(site: UpgradedSite): Promise<WritingCluster> {
     const [checkout, release] = [site.fleet.path('checkout'), join(site.earlier, '../..')];
     for (const directory of [checkout, join(release, '.cache')])
@@ -32,7 +32,7 @@ export class WritingCluster {
     for (const name of ['bin', 'dist', 'examples', '.cache'])
       await symlink(join(release, name), join(checkout, name));
     const families = members.map(() => 'local');
-    // A machine that stands still for a moment changes no leader.
+    // With this timeout, a short stall of the machine causes no election.
     const kv = await KvCluster.start({ checkout, families, electionTimeout: '4s' });
     return new WritingCluster(site, kv);
   }
@@ -123,7 +123,7 @@ export class WritingCluster {
     await hasAll(this.#kv, this.#writer?.acknowledged ?? []);
   }
 
-  /** It may be called again. */
+  /** Stops all processes. A second call is harmless. */
   async close(): Promise<void> {
     await Promise.all([this.#writer?.stop(), this.#agents.killAll()]);
     await this.#kv.stop();

@@ -74,7 +74,7 @@ class Monitoring {
   }
 }
 
-/** The examples with this test's addresses and paths, and a rate over seconds. */
+/** Defines the example gates with this test's addresses and paths, and a rate over seconds. */
 async function defineGates(at: ServerEnvironment, url: string): Promise<void> {
   const gatesIn = (text: string) =>
     (
@@ -124,7 +124,7 @@ gates: { beforeCluster: [no-alerts, snapshot], soak: [error-rate], beforeFinaliz
   );
 }
 
-/** Prometheus does not run yet. */
+/** Checks that `apply` and `doctor` report unusable gates. Prometheus must not be running yet. */
 async function expectFoundBeforeRun(at: ServerEnvironment): Promise<void> {
   const api = await at.startApi();
   const run = async (...args: string[]): Promise<string> => {
@@ -154,7 +154,7 @@ function answerOf(status: object, gate: string): GateRecord | undefined {
 }
 
 test.skipIf(missing('temporal') || missing('openssl') || missing('vault') || missing('prometheus'))(
-  'an alert delays a run, a stopped Prometheus changes nothing, and errors roll it back [ROLL-10]',
+  'with Prometheus gates, an alert delays a rollout, an outage of Prometheus only makes it wait, and a high error rate rolls it back [ROLL-10]',
   { timeout: timeLimits.longJourney },
   async () => {
     const seal = await TransitSeal.create();

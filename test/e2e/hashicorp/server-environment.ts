@@ -20,7 +20,7 @@ import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
 import { members, ServerCluster } from './server-cluster.ts';
 
-/** Enough for the log to be cut, and for BoltDB to have free pages then. */
+/** Enough keys to make the server truncate its log, which leaves free pages in BoltDB. */
 const keysAtFirst = { consul: 3000, nomad: 2000, vault: 800, openbao: 800 };
 
 const installed = /installed remote snapshot/gi;

@@ -100,7 +100,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     await rm(built, { recursive: true });
   });
 
-  test('is refused while migrate has a migration open [ENROLL-1]', async () => {
+  test('enroll is refused while the migrate command has a migration open [ENROLL-1]', async () => {
     const migrate = 'consul --compact --ssh admin@consul-1 --soak 1 --yes';
     await startMigrate(consul, migrate).result();
     expect(await shell.refusal(first)).toContain('has a migration open there');
@@ -109,7 +109,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     );
   });
 
-  test('uses no credential of the operator, and installs nothing unless all reach Temporal [ENROLL-1] [ENROLL-3]', async () => {
+  test('enroll does not give the agents the operator’s credentials, and installs nothing unless every machine reaches Temporal [ENROLL-1] [ENROLL-3]', async () => {
     expect(await shell.refusal(again)).toMatch(
       /operator = "write".*uploading.*requires a token.*--token-file/,
     );
@@ -127,7 +127,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await inventory()).toContain('no inventory yet');
   });
 
-  test('finishes a run that a kill and a power loss have interrupted [ENROLL-1]', async () => {
+  test('a second enroll finishes an installation that a kill and a power loss have interrupted [ENROLL-1]', async () => {
     const killed = shell.start(`quorumshift enroll ${first} --yes`);
     await killed.until('consul-2: install');
     await servers[1].until('test -e /etc/quorumshift/agent.json');
@@ -144,7 +144,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     );
   });
 
-  test('replaces a token during a rollout of what migrate had under another name, and keeps edits [ENROLL-5]', async () => {
+  test('enroll replaces an expired token during a rollout without restarting the agents, and keeps manual edits [ENROLL-5]', async () => {
     await shell.run(
       'quorumshift cluster start catalog --policy policy.yaml --until finalize --timeout 10m',
     );
@@ -168,7 +168,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     await expect.poll(() => consul.lostKeys()).toEqual([]);
   });
 
-  test('is refused while a state directory is missing, until the operator gives it up [ENROLL-2]', async () => {
+  test('enroll is refused while an agent’s state directory is missing, until the operator disables that agent [ENROLL-2]', async () => {
     const pids = await agentPids();
     await servers[1].run(
       'mkdir /var/empty-disk; mount --bind /var/empty-disk /var/lib/quorumshift',
@@ -182,7 +182,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await shell.enroll(again)).toMatchObject({ ok: true });
   });
 
-  test('adds a new server, and reports and removes one that has left', async () => {
+  test('a repeated enroll adds a new server, and reports and removes a server that has left the cluster', async () => {
     await shell.run(
       'quorumshift schedule create weekly --fleet all --every 7d --paused --policy policy.yaml',
     );
@@ -219,7 +219,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await agentPids()).toEqual(pids);
   });
 
-  test('gives Nomad the same agents, as root', async () => {
+  test('enrolling Nomad on Consul’s machines reuses their agents, which then run as root', async () => {
     const nomad = await InstalledCluster.startOn('nomad', consul.network, { servers });
     await shell.run(`echo ${nomad.token} >nomad-token`);
     const client = '--cert-file /srv/tls/operator.pem --key-file /srv/tls/operator.key';
@@ -232,7 +232,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
       await shell.run(`quorumshift cluster plan ${name} --policy policy.yaml`);
   });
 
-  test('enrolls another program with its hook and a storage host, which then migrates live', async () => {
+  test('enroll installs a custom program’s hook and a storage host, and the program then migrates without a restart', async () => {
     const { address } = spare;
     await spare.write(
       '/etc/systemd/system/kv.service',
@@ -258,7 +258,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await shown([spare], 'kv', 'MainPID')).toEqual(pid);
   });
 
-  test('upgrades no agent before the control worker or beside a stopped server, and undoes a failure [ENROLL-2]', async () => {
+  test('enroll upgrades no agent before the control worker or while its server is stopped, and undoes an upgrade that fails [ENROLL-2]', async () => {
     const versions = async () =>
       (await Promise.all(servers.map((one) => one.run('quorumshift --version')))).map((text) =>
         text.includes('99.0.0'),
@@ -306,7 +306,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await servers[0].run('ls /opt/quorumshift-agent | wc -l')).toBe('2');
   });
 
-  test('neither restarts nor removes a storage host with replicas [ENROLL-1] [ENROLL-6]', async () => {
+  test('enroll neither restarts nor removes a storage host that has replicas [ENROLL-1] [ENROLL-6]', async () => {
     const pid = await shown([spare], 'quorumshift-host', 'MainPID');
     const words = '--inventory kv/inventory.yaml --ssh m1=admin@consul-4';
     expect((await shell.enroll(words)).machines[0]?.actions.join()).toContain('to 99.0.0');
@@ -320,7 +320,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     await spare.until(`curl -sf -X PUT -d again ${spare.address}:8102/kv/second`);
   });
 
-  test('adds a cluster to an agent from setup, which it does not remove [ENROLL-6]', async () => {
+  test('enroll adds a cluster to an agent that setup has installed, and --remove leaves that agent running [ENROLL-6]', async () => {
     await spare.attempt(
       '/srv/node /srv/quorumshift/bin/quorumshift.mjs setup agent --user kv --host m1 --storage /opt/kv',
     );
@@ -334,7 +334,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     expect(await shown([spare], agent, 'ActiveState')).toEqual(['active']);
   });
 
-  test('removes the agents with their last cluster, and migrate works again [ENROLL-6]', async () => {
+  test('enroll --remove uninstalls the agents with their last cluster, after which migrate works again [ENROLL-6]', async () => {
     const removal = '--remove --cluster catalog --ssh admin@consul-2';
     await servers[2].run('systemctl stop ssh');
     expect(await shell.refusal(removal)).toContain('add --without consul-3');

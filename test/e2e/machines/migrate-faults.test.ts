@@ -35,7 +35,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
   beforeEach(() => cluster.untilHealthy());
   afterAll(() => cluster.network.close());
 
-  test('refuses a machine with an installed agent, and leaves nothing behind', async () => {
+  test('migrate refuses a machine with an installed agent, and leaves nothing behind', async () => {
     await last.run('systemd-run -u quorumshift-agent sleep infinity');
     const { code, text } = await startMigrate(cluster, command).ended;
     await last.run('systemctl stop quorumshift-agent');
@@ -46,7 +46,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     await expectUninstalled(cluster);
   });
 
-  test('rolls back a server that does not start, and touches no other', async () => {
+  test('when a server does not start on its target, migrate rolls it back and touches no other server', async () => {
     const file = '/run/systemd/system/consul.service.d/fail.conf';
     const onlyBack = 'ExecStartPre=+/bin/grep -rq decide-rollback /var/lib/quorumshift/replicas';
     for (const server of cluster.servers) {
@@ -57,7 +57,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     expect([code, text]).toEqual([8, expect.stringContaining('consul.service failed')]);
     for (const server of cluster.servers)
       await server.run(`rm ${file}; systemctl daemon-reload; systemctl is-active consul`);
-    // As after a command with --rollback that was killed when one machine had noted it.
+    // Simulates a command with --rollback that was killed after one machine had recorded it.
     await last.run(`sed -i '/isRollingBack/ s/false/true/' /opt/quorumshift-migrate/job.json`);
     const { members } = await startMigrate(cluster, command).result();
     expect(members.map(({ state }) => state).toSorted()).toEqual([
@@ -68,7 +68,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     await expectUninstalled(cluster);
   });
 
-  test('compacts servers that differ, through a cut connection and a reboot [AVAIL-6]', async () => {
+  test('migrate compacts servers with different paths, although one loses its connection and one reboots [AVAIL-6]', async () => {
     const { network } = cluster;
     const expectUnharmed = underWrites(cluster);
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
@@ -82,7 +82,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     const untilStarting = await holdNext(cluster, 'ExecStartPre');
     await network.setReachable(cut, true);
     const rebooted = await migrate.before(untilStarting());
-    // Only the agent can start it then.
+    // With the unit disabled, only the agent can start the server after the reboot.
     await rebooted.run('systemctl disable consul');
     await Promise.all([migrate.kill(), rebooted.reboot()]);
     await untilRescued(rebooted);
@@ -113,10 +113,10 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     return '--inventory kv/inventory.yaml --policy kv/policy.yaml';
   }
 
-  test('shows the output of a failed check or hook only to its operator, and rolls back [OPS-7] [AVAIL-3]', async () => {
+  test('migrate shows the operator the output of a failed check or hook, which is stored only in one log file [OPS-7] [AVAIL-3]', async () => {
     const given = `${await initFiles()} --ssh admin@consul-1 --soak 1 --yes`;
     const { operator } = cluster.network;
-    // The token is made of two parts, so that the configuration does not have it.
+    // The script joins the token from two parts, so that the configuration does not contain it.
     const script =
       'set -x; echo "$0-$1"; [ $QUORUMSHIFT_DIRECTION = back ] && systemctl start consul';
     const setStart = async (hook: object): Promise<void> => {
@@ -145,7 +145,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     await expectUninstalled(cluster);
   });
 
-  test('follows an inventory and a policy, with the hooks beside them', async () => {
+  test('migrate finalizes a cluster from the inventory, policy and hooks that init has written', async () => {
     const files = await initFiles();
     const migrate = startMigrate(cluster, `${files} --ssh admin@consul-1 --soak 1 --yes`);
     expect((await migrate.result()).outcome).toBe('finalized');

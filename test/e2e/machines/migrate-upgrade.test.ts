@@ -43,7 +43,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [3, 'd4cdd9c', 'finalize', 'finalized'],
   [1, 'd4cdd9c', 'rollback', 'rolled-back'],
 ] as const)(
-  'a migration of %i servers that release %s began continues, and ends by %s',
+  'a migration of %i servers that release %s began continues with the current release, and ends with a %s',
   { timeout: timeLimits.longJourney },
   async ([size, release, decision, outcome]) => {
     const bin = await earlierRelease(release);
@@ -108,7 +108,7 @@ async function installedSite(release: string) {
 }
 
 test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
-  'a control machine of c10f6d8 is upgraded, goes back, and is upgraded during a soak',
+  'a control machine of release 0.8.0 can be upgraded, downgraded, and upgraded again during a soak by following the guide',
   { timeout: timeLimits.longJourney },
   async () => {
     const { consul, shell, secret } = await installedSite('c10f6d8');

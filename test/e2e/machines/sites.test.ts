@@ -67,7 +67,7 @@ async function restart(server: Machine): Promise<void> {
 describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long, () => {
   shareCluster('consul');
 
-  test('the plan names all that would not come back [SITE-2] [SITE-3] [SITE-5]', async () => {
+  test('a dry run names every fault in a unit, configuration or executable that would make a restart unsafe [SITE-2] [SITE-3] [SITE-5]', async () => {
     await third.run('sed -i /retry_join/d /etc/consul.d/consul.hcl');
     await amendUnit(third, '[Service]\nExecStop=/usr/bin/consul leave\n');
     await Promise.all(cluster.servers.map(addDependents));
@@ -90,7 +90,7 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
     await amendUnit(third, '');
   });
 
-  test('allowed dependents are back before the next server stops [SITE-1] [SITE-2]', async () => {
+  test('with --allow dependent-units, a server’s dependent units run again before the next server stops [SITE-1] [SITE-2]', async () => {
     const manual = '/etc/systemd/system/app.service.d/manual.conf';
     await first.write(manual, '[Unit]\nRefuseManualStart=yes\n');
     await first.run('systemctl daemon-reload');
@@ -118,7 +118,7 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
   });
 
   test.runIf(isExhaustive)(
-    'a group that autopilot has shrunk, and SIGINT, are refused',
+    'migrate refuses a group that autopilot has shrunk, and a server whose stop signal would make it leave the group',
     async () => {
       await migrate('--finalize').result();
       await third.write('/etc/consul.d/leave.hcl', 'skip_leave_on_interrupt = false\n');
@@ -150,7 +150,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('consul'))(
     const move = `sed -i s,/opt/consul,/opt/consul/new, ${file}`;
     shareCluster('consul', { size: 1 });
 
-    test('another data_dir, and a requisite that has ended, are refused [SITE-15] [SITE-17]', async () => {
+    test('migrate refuses a server whose data_dir was edited since its start, or whose Requisite unit is inactive [SITE-15] [SITE-17]', async () => {
       await first.write('/etc/systemd/system/gate.service', '[Service]\nExecStart=/bin/true\n');
       await amendUnit(first, '[Unit]\nRequisite=gate.service\n');
       await first.run(`cp ${file} before; ${move}`);
@@ -161,14 +161,14 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('consul'))(
       await amendUnit(first, '');
     });
 
-    test('one whose data_dir changes while it is down is not started, or is stopped at once [SITE-18]', async () => {
+    test('a server whose data_dir changes while it is down is not started, or is stopped at once [SITE-18]', async () => {
       const moving = (at: string): Promise<void> =>
         amendUnit(first, `[Service]\n${at}=+/bin/${move}\n`);
       await moving('ExecStopPost');
       expect(await refused('--compact --soak 1')).toMatch(/data_dir is .*It was not started/);
       await first.run('test ! -e /opt/consul/new');
       await moving('ExecStartPre');
-      // With the command gone, the agent starts the server as soon as its configuration fits.
+      // The command has ended, so the agent starts the server once its configuration is restored.
       await first.run(`cp before ${file}`);
       await first.until('grep -rh "has opened /opt/consul/new/raft/raft.db" /var/lib/quorumshift');
       await first.run('systemctl show -P MainPID consul | grep -x 0');
@@ -178,7 +178,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('consul'))(
       expect(await cluster.lostKeys()).toEqual([]);
     });
 
-    test('a rollback leaves a server running that would not come back [SITE-17]', async () => {
+    test('a rollback refuses to stop a server whose edited configuration names another datacenter [SITE-17]', async () => {
       await first.run(`echo 'datacenter = "other"' >>${file}`);
       expect(await refused('--rollback')).toMatch(/datacenter is \W+other/);
       await first.run(`systemctl is-active consul; cp before ${file}`);
@@ -198,7 +198,7 @@ for (const [program, edit, found] of [
     () => {
       shareCluster(program);
 
-      test('is confirmed after a harmless change, and guarded on every server [SITE-17]', async () => {
+      test('the site check accepts a touched configuration file, and refuses a changed identity on every server [SITE-17]', async () => {
         for (const server of cluster.servers) await server.run(`touch /etc/${program}.d/*`);
         const { code, text, out } = await migrate('--compact --dry-run').ended;
         expect(code, text).toBe(0);
@@ -228,7 +228,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault ser
     await restart(first);
   }
 
-  test('a rendered configuration is refused, and the server comes back if it vanishes', async () => {
+  test('migrate refuses a configuration that is rendered at each start, and if that is allowed, restarts the server when the file vanishes', async () => {
     await renderTo('/opt/vault/rendered.hcl');
     expect(await refused('--to wal --dry-run')).toMatch(/rendered at each start.*--server-config/);
     await renderTo('/run/vault/vault.hcl');
@@ -242,7 +242,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault ser
     await first.run('systemctl stop app; test -f /opt/vault/data/raft/raft.db');
   });
 
-  test('a reverted template blocks finalize, and a rollback restores the operator’s line', async () => {
+  test('finalize is refused while the configuration template no longer selects WAL, and a rollback restores the template’s original line', async () => {
     await first.run(`sed -i '/^storage/a\\  raft_wal = "false"' ${file}; cp ${file} before`);
     const run = migrate(`--to wal --soak 1h --server-config ${file}`);
     await run.before(first.until('grep \'raft_wal = "true"\' /run/vault/vault.hcl'));
@@ -255,7 +255,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault ser
     await first.run(`cmp before ${file}`);
   });
 
-  test('after our start has failed, the operator’s works at once', async () => {
+  test('after the agent has failed to start a server, systemd’s start limit does not block the operator’s own start', async () => {
     await amendUnit(first, '[Unit]\nStartLimitIntervalSec=1h\n');
     await restart(first);
     await first.run(
@@ -268,7 +268,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault ser
     expect(await cluster.lostKeys()).toEqual([]);
   });
 
-  test('a server that is on WAL already is reported if its setting is gone', async () => {
+  test('migrate reports a server that already uses WAL but whose configuration no longer selects it', async () => {
     await migrate('--to wal').result();
     await migrate('--finalize').result();
     await first.run(`cp before ${file}`);
@@ -283,7 +283,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))(
     const file = '/etc/vault.d/vault.hcl';
     shareCluster('vault', { size: 1, isPlain: true });
 
-    test('a key that does not match its certificate is refused', async () => {
+    test('migrate refuses a server whose TLS key does not match its certificate', async () => {
       const listener =
         'listener "tcp" { tls_cert_file = "/etc/tls/ca.pem", tls_key_file = "/etc/tls/key.pem" }';
       await first.run(`cp ${file} before; echo '${listener}' >>${file}`);
@@ -293,7 +293,7 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))(
       expect(text).not.toContain('policy accepts');
     });
 
-    test('the key holders are announced and counted, and the warning ends', async () => {
+    test('migrate announces how many unseal keys it needs, counts those entered, and withdraws its warning once Vault is unsealed', async () => {
       const run = migrate('--compact --soak 1');
       await run.until('0 of 3 keys entered');
       expect(run.said.text).toMatch(/3 of 5 key holders.*again for a rollback.*Save a snapshot/s);
@@ -306,8 +306,8 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))(
       await migrate('--finalize').result();
     });
 
-    test('one that stores its data in Consul is sent there', async () => {
-      // It keeps running while it waits for Consul.
+    test('for a Vault server that stores its data in Consul, migrate suggests migrating Consul instead', async () => {
+      // Vault keeps running while it waits for Consul.
       await first.write(
         file,
         'disable_mlock = true\nstorage "consul" {}\nlistener "tcp" { tls_disable = true }\n',

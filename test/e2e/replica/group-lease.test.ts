@@ -19,7 +19,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     group = `group-${process.pid}-${groups}`;
     environment = await MigrationEnvironment.create({
       ...(await sharedTemporal()),
-      // Two groups in one process, and one beside them.
+      // Two groups share one process. All other replicas have a process of their own.
       replicas: {
         [`${group}/a`]: { process: 'server' },
         [`${group}-other/a`]: { process: 'server' },
@@ -30,7 +30,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
 
   afterEach(async () => environment.close());
 
-  /** Begins the migration of a member; without approval it stands before its cutover. */
+  /** Starts a member's migration, which waits for approval before its cutover. */
   const begin = async (member: string, given: { cluster?: string; standalone?: boolean } = {}) => {
     const replica = { cluster: given.cluster ?? group, member };
     const place = `${replica.cluster}-${member}`;
@@ -62,7 +62,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     return status.holders.map(({ replica }) => replica.member);
   };
 
-  test('a second voter of the group waits, named, until the first soaks; a rollback takes it again [I14] [ROLL-3]', async () => {
+  test('a second voter’s migration waits for the group’s lease until the first one soaks, and a rollback needs the lease again [I14] [ROLL-3]', async () => {
     const { client } = environment;
     const first = await begin('a');
     await waits(first.replica, 'approval');
@@ -71,7 +71,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
       const { waiting } = await waits(second.replica, 'lease');
       return waiting?.reason.includes(`${group}/a is being migrated`);
     });
-    // Nothing of it has begun: its record names no migration.
+    // The second migration has not begun, so its record names none.
     expect((await environment.storeOf(second.replica).read())?.migration ?? null).toBe(null);
     await approve(first.replica);
     await waits(second.replica, 'approval');
@@ -84,7 +84,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     expect(await holders(group)).toEqual([]);
   });
 
-  test('of a holder whose workflow is gone its machine is asked: half way it keeps it, until it is adopted and soaks [OPS-6] [I14]', async () => {
+  test('a migration whose workflow is terminated keeps the group’s lease while its node is down, and loses it once the node soaks [OPS-6] [I14]', async () => {
     const { client, temporal } = environment;
     const first = await begin('a');
     await waits(first.replica, 'approval');
@@ -104,7 +104,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     await client.result(second.replica);
   });
 
-  test('what is standalone waits for nobody, and the next for both', async () => {
+  test('a standalone migration does not wait for the group’s lease, and a later migration waits for both holders', async () => {
     const { client } = environment;
     const first = await begin('a');
     await waits(first.replica, 'approval');
@@ -121,7 +121,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     await client.result(third.replica);
   });
 
-  test('of one whose run was terminated nobody gets it before its holders can have said so [I14]', async () => {
+  test('after the lease’s workflow is terminated, no migration gets the lease until earlier holders have had time to report [I14]', async () => {
     const { client } = environment;
     const first = await begin('a');
     await waits(first.replica, 'approval');
@@ -132,7 +132,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
       const { waiting } = await waits(second.replica, 'lease');
       return waiting?.reason.includes('was lost');
     });
-    // As its migration says, some minutes later.
+    // The holder's migration would send this signal some minutes later.
     await lease(group).signal('acquireLease', { ...held, isHeld: true });
     await eventually('the holder is known', async () => (await holders(group)).includes('a'));
     expect((await environment.storeOf(second.replica).read())?.migration ?? null).toBe(null);
@@ -164,8 +164,8 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     await client.result(first.replica);
   });
 
-  // It waits for the lease's idle minute.
-  test.runIf(isLong)('of one that has ended by itself the next is sure', async () => {
+  // This test waits for the lease's idle minute.
+  test.runIf(isLong)('a lease whose workflow ended normally is granted at once', async () => {
     const { client } = environment;
     const first = await begin('a');
     await waits(first.replica, 'approval');
@@ -179,7 +179,7 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     await client.result(second.replica);
   });
 
-  test('a stopped process takes the leases of all its groups, in the order of their names [ROLL-3]', async () => {
+  test('the migration of a process that serves two Raft groups holds the leases of both [ROLL-3]', async () => {
     const { client } = environment;
     const other = `${group}-other`;
     const first = await begin('a', { cluster: other });

@@ -21,10 +21,12 @@ import { printedLift } from '../support/advised-resume.ts';
 
 const mebibyte = 1024 * 1024;
 
-/** Longer than heartbeats are held back: progress that has not moved by then stands still. */
+/**
+ * Longer than heartbeats are throttled, so progress that is unchanged for this long has stopped.
+ */
 const stillMs = 2_500;
 
-describe.skipIf(missing('temporal'))('an operator', () => {
+describe.skipIf(missing('temporal'))('an operator’s commands', () => {
   let environment: MigrationEnvironment;
   let temporal: SharedTemporal;
 
@@ -36,13 +38,13 @@ describe.skipIf(missing('temporal'))('an operator', () => {
 
   afterAll(() => environment.close());
 
-  test('sees all failed checks at once, and nothing has changed on disk [ROLL-2]', async () => {
+  test('a refused migration reports all failed checks at once, and changes nothing on disk [ROLL-2]', async () => {
     const source = await environment.unpack('basic-1', 'refused');
     await mkdir(join(environment.root, 'outside'));
     await symlink(join(environment.root, 'outside'), join(environment.data, 'link'));
     const before = await treeBytes(environment.root);
 
-    // Inside the source, and full of its files.
+    // This target is inside the source, and contains the source's files.
     expect(await refusals(source, environment.uri('rocksdb', 'refused/log'))).toEqual(
       expect.arrayContaining(['places separate', 'target empty']),
     );
@@ -63,7 +65,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(environment.root)).toEqual(before);
   });
 
-  test('gets a plan as text and as JSON, which changes nothing', async () => {
+  test('the plan command prints its checks and steps as text or JSON, and changes nothing on disk', async () => {
     const source = await environment.unpack('node-clean', 'planned');
     const other = await environment.unpack('basic-1', 'in-use');
     const before = await treeBytes(environment.root);
@@ -114,7 +116,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(environment.root)).toEqual(before);
   });
 
-  test('can pause, throttle and roll back a copy, which leaves the source unchanged [OPS-3] [CUT-5] [I12]', async () => {
+  test('a copy can be paused, throttled and rolled back, which leaves the source unchanged [OPS-3] [CUT-5] [I12]', async () => {
     const { client, replica } = environment;
     const directory = join(environment.data, 'big');
     writeBraftDirectory({
@@ -178,21 +180,21 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(directory)).toEqual(before);
   });
 
-  test('finds a migration by its search attributes, if the namespace has them', async () => {
+  test('a migration can be found by its search attributes, if the namespace has them', async () => {
     const { host, replica, temporal: client } = environment;
     const [source, target] = [environment.uri('local', 'none'), environment.uri('sqlite', 'found')];
     await environment.client.start(environment.input({ source, target, id: 'found' }));
     const query = `QuorumshiftHost = '${host}' AND QuorumshiftMember = '${replica.member}'`;
     await eventually('visibility to follow', async () => {
       for await (const run of client.workflow.list({ query })) {
-        // It ends by itself: there is no source.
+        // The migration fails by itself, because its source does not exist.
         if (run.memo?.['migrationId'] === 'found') return run.status.name === 'FAILED';
       }
       return null;
     });
   });
 
-  test('can start a migration in a namespace without search attributes, and is told that no control worker answers', async () => {
+  test('a migration starts in a namespace without search attributes, and commands report that no control worker answers there', async () => {
     const namespace = `bare-${process.pid}`;
     await environment.temporal.workflowService.registerNamespace({
       namespace,
@@ -228,7 +230,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     }
   });
 
-  test('is told which process holds a file of the source, and can resume after ending it [CUT-7]', async () => {
+  test('when another process has a source file open, the migration names that process, and can be resumed after it ends [CUT-7]', async () => {
     const { client, replica } = environment;
     const source = environment.uri('local', 'big');
     const file = await open(join(environment.data, 'big', 'log', 'log_meta'));
@@ -251,7 +253,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
   });
 
-  test('is told that the machine does not answer, and the migration continues once its agent starts [OPS-1]', async () => {
+  test('while the agent is down, the status reports an unreachable machine, and the migration continues once the agent starts [OPS-1]', async () => {
     const { client, replica } = environment;
     await environment.kill('agent');
     const source = environment.uri('sqlite', 'held-b');
@@ -269,7 +271,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await client.status(replica)).toMatchObject({ migrationId: 'away', run: 'completed' });
   });
 
-  test('who abandons a migration is told how to continue it, and another migration is refused until then [OPS-3] [OPS-6]', async () => {
+  test('the status of an abandoned migration shows the command that continues it, and a plain start or resume is refused [OPS-3] [OPS-6]', async () => {
     const { client, replica } = environment;
     const source = environment.uri('local', 'reached');
     const target = environment.uri('rocksdb', 'abandoned-b');
@@ -298,7 +300,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     await environment.temporal.workflow.getHandle(replicaWorkflowId(replica)).terminate();
     const terminated = (await cli(status, env)).stdout.toString();
     expect(terminated).toMatch(/terminated.*not finished its machine still has/s);
-    // Nothing of it can be approved, or rolled back, before it is resumed.
+    // The migration cannot be approved or rolled back until it is resumed.
     expect(terminated).toMatch(/^waiting +interrupted.*\n.*\nyou may +resume, pause$/m);
     expect(terminated).not.toContain('rollback would');
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
@@ -317,7 +319,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect((await cli(status, env)).stdout.toString()).not.toContain('not finished');
   });
 
-  test('is told that a namespace does not exist', async () => {
+  test('a command reports that its Temporal namespace does not exist', async () => {
     const answer = await cli(['list'], { TEMPORAL_NAMESPACE: 'not-there' });
     expect(answer).toMatchObject({ code: 7 });
     expect(answer.stderr).toContain('error [temporal.unavailable]');

@@ -48,7 +48,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
     await environment.close();
   });
 
-  test('is replaced without losing state although the agent is killed in every phase, and a later plan needs no source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
+  test('a node’s program is upgraded without losing state although the agent is killed in every phase, and a later plan needs no --source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
     const asked = ['--host', environment.host, '--binary', '--allow', 'unchecked-group'];
     const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
     expect(unknown).toMatchObject({
@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
   });
 
   test.runIf(isExhaustive)(
-    'is rolled back from the soak with all later writes, although the agent is killed in every phase [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]',
+    'a program upgrade is rolled back from the soak with all later writes, although the agent is killed in every phase [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]',
     async () => {
       await start();
       await soaks();
@@ -113,7 +113,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
     },
   );
 
-  test('is restored if the new program does not start [ROLL-6]', async () => {
+  test('if a node’s new program does not start, the old program is restored [ROLL-6]', async () => {
     const broken = `import { writeFileSync } from 'node:fs';
       writeFileSync('${join(programs, 'broken')}', '');
       process.exit(1);`;
@@ -126,7 +126,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
     await servesAll('v1');
   });
 
-  test('is upgraded and rolled back by recover, without the agent [OPS-6] [ROLL-4]', async () => {
+  test('the recover command finishes a program upgrade and rolls it back while the agent is down [OPS-6] [ROLL-4]', async () => {
     await arm('replace');
     await start();
     await eventually('its hook runs', async () => (await heldPhase()) === 'replace');
@@ -160,7 +160,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
     expect(code, stderr).toBe(0);
   }
 
-  /** Lets go of the hook that is held, and holds that of `phase`. */
+  /** Releases the hook that is held, and holds the hook of `phase`. */
   async function arm(phase: Phase | 'none'): Promise<void> {
     await writeFile(join(programs, 'hold.next'), phase);
     await rename(join(programs, 'hold.next'), join(programs, 'hold'));
@@ -170,7 +170,7 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
     return readFile(join(programs, 'held'), 'utf8').catch(() => '');
   }
 
-  /** In the middle of each hook; what it does goes on without the agent. */
+  /** Kills the agent in the middle of each phase's hook, which keeps running without the agent. */
   async function killAgentIn(phases: readonly Phase[]): Promise<void> {
     for (const [i, phase] of phases.entries()) {
       await eventually(`the hook of ${phase} runs`, async () => (await heldPhase()) === phase);
@@ -216,7 +216,7 @@ describe.skipIf(missing('temporal'))('the program of a replica with a storage ho
     await environment.close();
   });
 
-  test('is replaced while the storage host keeps running, and serves again if it is killed meanwhile [ROLL-1] [OPS-1]', async () => {
+  test('a storage host that is killed during a node’s program upgrade serves the replica again, and the upgrade finishes [ROLL-1] [OPS-1]', async () => {
     const before = await environment.store.read();
     const source = environment.uri('local', 'a');
     const input = { ...environment.input({ source, target: source }), mode: 'binary' as const };
@@ -258,7 +258,7 @@ function replacementHooks(root: string): Record<string, unknown> {
   );
 }
 
-/** Each notes that it ran; the replacement waits until it is told to go on. */
+/** Returns hooks that log their runs. The replace hook also waits until the file `go` exists. */
 function notingHooks(root: string): Record<string, unknown> {
   const note = `echo "$QUORUMSHIFT_PHASE $QUORUMSHIFT_DIRECTION" >> ${root}/noted`;
   const wait = `while [ ! -e ${root}/go ]; do sleep 0.05; done`;

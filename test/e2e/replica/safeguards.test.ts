@@ -16,7 +16,7 @@ test.skipIf(missing('temporal')).for([
   { options: [], isRescued: true, ends: 'rolled-back' },
   { options: ['--no-undo-failed-start', '--no-rescue'], isRescued: false, ends: 'failed' },
 ])(
-  'with $options is $ends after a resume, and the token stays in its file [AVAIL-3] [OPS-7] [OPS-16]',
+  'a resumed migration with the options $options is $ends when its start hook fails, and the hook’s secret appears only in its output file [AVAIL-3] [OPS-7] [OPS-16]',
   { timeout: timeLimits.journey },
   async ({ options, isRescued, ends }) => {
     const script = `set -x; token=${token}; [ "$QUORUMSHIFT_DIRECTION" = back ]`;

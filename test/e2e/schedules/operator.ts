@@ -17,7 +17,7 @@ import type { Command, Settings } from './model.ts';
 
 const policy = rolloutPolicySchema.parse({ target: 'sqlite://{path}-2' });
 
-/** Each fleet has the cluster of its name. */
+/** Each fleet has one cluster, which has the fleet's name. */
 const whole = (fleet: string) => ({ fleet, policy, selection: { clusters: [fleet] } });
 
 export class Operator {

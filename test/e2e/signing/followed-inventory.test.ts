@@ -82,7 +82,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
 
   afterAll(() => fleet.close());
 
-  test('is put idempotently, and only over the revision that was read', async () => {
+  test('a PUT of a schedule is idempotent, and is refused if the schedule has changed since it was read', async () => {
     const put = (body: object) => change('PUT', 'schedules/fixed', body);
     const vague = await put({ ...fixed, policy: { compact: true, soakSeconds: 'long' } });
     expect(JSON.stringify(vague)).toContain('must be a number');
@@ -107,7 +107,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     );
   });
 
-  test('migrates a later cluster if it follows, and is reported if it does not [OPS-11]', async () => {
+  test('a schedule that follows the inventory migrates a cluster that is added later, and a schedule that does not is reported as outdated [OPS-11]', async () => {
     await cli(
       `schedule create s --fleet f --every 365d --label env=prod --follow-inventory --allow stop-leader --policy ${fleet.path('policy.yaml')}`,
     );
@@ -142,7 +142,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     expect(await fleet.primaries('b')).toEqual(fleet.targets('b'));
   });
 
-  test('gets no signature for what only Temporal has, or after a revocation [OPS-11]', async () => {
+  test('an inventory change does not sign a schedule again if it was edited directly in Temporal, or its key was revoked [OPS-11]', async () => {
     const replace = async (name: string, more: object): Promise<void> => {
       const { revision = '' } = await schedules.describe(name);
       await schedules.replace({ ...(await schedules.definition(name)), ...more }, { revision });
@@ -178,7 +178,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     expect(await store('a')).toMatchObject({ schedules: [{ change: 'removes b' }] });
   });
 
-  test('without a declaration, as from an earlier release, begins to follow by an update', async () => {
+  test('an update makes a schedule from an earlier release follow the inventory', async () => {
     await schedules.create({
       ...(await schedules.definition('s')),
       schedule: 'old',
@@ -192,7 +192,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     });
   });
 
-  test('gets another canary when the inventory is reordered, and stays paused [OPS-11]', async () => {
+  test('reordering the inventory reorders the clusters of a schedule that follows it, and keeps its pause [OPS-11]', async () => {
     await schedules.pause('old', 'holidays');
     expect(await store('b', 'a', 'c')).toMatchObject({
       difference: { changed: [], reordered: ['b', 'a'] },
@@ -200,7 +200,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     });
     expect(await show('old')).toMatchObject({ paused: true, note: 'holidays', outdated: false });
     await writeFile(fleet.path('later.json'), JSON.stringify(only('c', 'b', 'a')));
-    // Its own clusters keep their order.
+    // The schedule's own clusters keep their order.
     expect(await cli(`inventory put ${fleet.path('later.json')}`)).toMatch(/reordered c, b, a\n$/);
   });
 });

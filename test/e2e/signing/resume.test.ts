@@ -59,7 +59,7 @@ describe.skipIf(missing('temporal'))(
     const waits = (cluster: string, kind: string) =>
       teams.fleet.untilCluster(cluster, kind, ({ waiting }) => waiting?.kind === kind);
 
-    test('are resumed by their names, in the state in which they were left', async () => {
+    test('after Temporal’s database is lost, runs are resumed by name, and keep their pauses, stops and approvals', async () => {
       const { fleet } = teams;
       const orders = { cluster: 'orders', rolloutId: 'own', policy };
       await post(team, 'clusters', orders);
@@ -157,7 +157,7 @@ describe.skipIf(missing('temporal'))(
       await waits('billing', 'soak');
     });
 
-    test('need the role approve after an abandon, by whichever request [AUTH-1]', async () => {
+    test('continuing an abandoned run needs the role approve, whether by a resume or by a new start [AUTH-1]', async () => {
       const { fleet } = teams;
       await post(approver, 'clusters/billing/abandon', { reason: 'enough' });
       await fleet.until('f', 'it has failed', ({ counts }) => counts.failed === 1);
@@ -189,7 +189,7 @@ describe.skipIf(missing('temporal'))(
       );
     });
 
-    test('are not signed again if the stored input was changed [OPS-8]', async () => {
+    test('a resume refuses to sign a rollout again if its input was altered in the control store [OPS-8]', async () => {
       const refusal = await said(approver, 'cluster resume orders');
       const [, lift] = /^10 .*(--lift \w{8})/.exec(refusal) ?? [];
       expect(await said(approver, `cluster resume orders ${lift}`)).toMatch(/^0 continued/);
@@ -210,7 +210,7 @@ describe.skipIf(missing('temporal'))(
       await waits('orders', 'soak');
     });
 
-    test.skipIf(missing('chromium'))('are found and resumed on the page', async () => {
+    test.skipIf(missing('chromium'))('the web page resumes an interrupted rollout', async () => {
       const { fleet } = teams;
       await fleet.workflow('cluster/orders').terminate('test');
       const browser = await TestBrowser.start();
@@ -220,7 +220,7 @@ describe.skipIf(missing('temporal'))(
       await page.getByRole('link', { name: 'cluster orders', exact: true }).first().click();
       await page.getByText('its workflow was terminated').waitFor();
       await page.getByRole('button', { name: 'Resume' }).click();
-      // A colleague is faster, and then pauses it.
+      // A colleague resumes the rollout first, and then pauses it.
       await post(operator, 'clusters/orders/resume');
       await post(operator, 'clusters/orders/pause', { reason: 'a disk' });
       await page.locator('dialog').getByRole('button', { name: 'Resume' }).click();

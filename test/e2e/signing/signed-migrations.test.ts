@@ -18,7 +18,7 @@ import { runCli } from '../support/run-cli.ts';
 import { configure } from './signing-fleet.ts';
 import { printedLift } from '../support/advised-resume.ts';
 
-describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => {
+describe.skipIf(missing('temporal'))('with signed orders [OPS-8]', () => {
   let server: TemporalServer;
   let machine: MigrationEnvironment;
   let signing: MigrationClient;
@@ -48,7 +48,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
 
   const outcomeOf = async (replica: ReplicaName) => (await signing.result(replica)).outcome;
 
-  test('a live replica is approved and rolled back, then migrated and finalized, while it writes', async () => {
+  test('with signed orders, a live migration refuses an unsigned rollback, and a signed rollback and finalize lose no write', async () => {
     const { replica, client: keyless } = machine;
     const host = await machine.startHost();
     onTestFinished(() => host.end('SIGTERM'));
@@ -77,7 +77,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     expect(read).toEqual(entriesOf(1n, last));
   });
 
-  test('a loss is accepted only with a key', async () => {
+  test('the agent accepts the loss of a source only if the request is signed', async () => {
     const replica = { cluster: 'lost', member: 'n1' };
     const source = await machine.unpack('node-killed', 'old/a');
     const { root } = await machine.digest(source);
@@ -97,7 +97,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     expect(await machine.digest(source)).toMatchObject({ root });
   });
 
-  test('a reverted machine waits, also after a recovery and for a new workflow, and continues only with a key [CUT-20] [OPS-10]', async () => {
+  test('a migration whose machine was reverted to an older state waits, even after a recovery, until a signed request allows it [CUT-20] [OPS-10]', async () => {
     const replica = { cluster: 'vm', member: 'n1' };
     const source = await machine.unpack('node-killed', 'vm/a');
     const { root } = await machine.digest(source);
@@ -171,7 +171,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', () => 
     expect(await machine.digest(target)).toMatchObject({ root });
   });
 
-  test('a replica is migrated in place, and compacted by a workflow that starts from its record', async () => {
+  test('with signed orders, a replica is migrated in place, and its compaction continues from the binding record after an abandon', async () => {
     const replica = { cluster: 'here', member: 'n1' };
     const source = await machine.unpack('node-killed', 'here');
     const { root } = await machine.digest(source);

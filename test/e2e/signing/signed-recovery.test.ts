@@ -13,7 +13,7 @@ import { enforceSigning, signedCli } from './signing-fleet.ts';
 
 const long = { timeout: timeLimits.journey };
 
-describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, () => {
+describe.skipIf(missing('temporal'))('with signed orders [OPS-8]', long, () => {
   let fleet: FleetEnvironment;
   const cli = (...args: string[]) => signedCli(fleet, ...args);
   const untilSoaked = (name: string) =>
@@ -31,7 +31,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
 
   afterAll(() => fleet.close());
 
-  test('a fleet is abandoned through the API, its cluster notifies, and somebody else continues it', async () => {
+  test('after a signed fleet rollout is abandoned, its cluster sends its own notifications, and another operator can continue it', async () => {
     const made = await fleet.cli('token', 'create', 'ann', '--role', 'admin', '-o', 'json');
     const { secret }: { secret: string } = JSON.parse(made);
     const env = { NO_COLOR: '1', QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: secret };
@@ -73,7 +73,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     expect((await fleet.notices()).filter((one) => one.includes('has soaked'))).toHaveLength(1);
   });
 
-  test('without Temporal’s database, a scheduled run and a migration continue, and the schedule runs again', async () => {
+  test('after Temporal’s database is lost, a signed scheduled run and a signed migration continue, and the schedule runs again', async () => {
     const schedules = new ScheduleClient({ client: fleet.temporal });
     const files = [...(await fleet.files({ finalize: 'manual' })), '--clusters', 'b'];
     await cli('schedule', 'create', 's', '--fleet', 'g', '--every', '365d', ...files);

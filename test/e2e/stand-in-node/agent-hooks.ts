@@ -1,4 +1,4 @@
-/** Changes the hooks in an agent's configuration; the agent reads it when it is started anew. */
+/** Changes the hooks in an agent's configuration, which the agent reads at its next start. */
 import { writeFile } from 'node:fs/promises';
 
 import type { AgentConfig, HookName } from '../../../schemas/agent-config.ts';
@@ -6,7 +6,7 @@ import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
 
 export type Hook = Required<AgentConfig['hooks']>[HookName];
 
-/** @returns the hook as it was */
+/** @returns the previous hook */
 export async function changeHook(
   file: string,
   name: HookName,
@@ -19,13 +19,13 @@ export async function changeHook(
   return before;
 }
 
-/** The hook, which fails on the way forward of the migration that `broken` names. */
+/** Makes a hook fail in the forward direction of the migration that the file `broken` names. */
 export function failingWhere(broken: string) {
   const isBroken = `[ "$(cat '${broken}')" = "$QUORUMSHIFT_MIGRATION" ]`;
   return after(`if ${isBroken} && [ "$QUORUMSHIFT_DIRECTION" = forward ]; then exit 1; fi`);
 }
 
-/** The hook, which waits while `held` names its migration. */
+/** Makes a hook wait while the file `held` names its migration. */
 export function waitingWhere(held: string) {
   const isHeld = `grep -qsxF "$QUORUMSHIFT_MIGRATION" '${held}'`;
   return after(`while ${isHeld}; do sleep 0.1; done`);

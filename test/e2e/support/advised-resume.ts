@@ -1,4 +1,4 @@
-/** Resumes a run as its status advises, which ends the decisions in its way. */
+/** Resumes a run as its status advises, which lifts the decisions that block it. */
 import { formOf, type ResumeForm } from '../../../core/situation/commands.ts';
 import type { Situation } from '../../../core/situation/situation.ts';
 import { eventually } from './eventually.ts';

@@ -17,7 +17,7 @@ import { lostRollback } from '../fleet/lost-rollback.ts';
 import { eventually } from './migration-environment.ts';
 import { resumeAsAdvised } from './advised-resume.ts';
 
-/** A fleet whose canary fails and is mended, and whose waves are approved. */
+/** A fleet whose canary fails and is repaired, and whose waves are approved. */
 const fleetRuns = {
   'fleet-audited': fleetWorkflowId('recorded'),
 };
@@ -81,11 +81,11 @@ async function recordWindow(environment: FleetEnvironment): Promise<void> {
   await client.result('window');
 }
 
-/** A cluster that moves in two steps, each in a slot of its fleet's, in which it is paused. */
+/** A cluster that migrates in two stages. Each takes a slot of the fleet, and is paused in it. */
 const stagedRuns = {
   'fleet-staged': fleetWorkflowId('staged'),
   'cluster-staged': clusterWorkflowId('a'),
-  /** Whose program is replaced. */
+  /** A member whose program is replaced. */
   'member-replaced': replicaWorkflowId({ cluster: 'a', member: 'n2' }),
 };
 
@@ -179,7 +179,7 @@ async function recordPausedApproval(environment: FleetEnvironment): Promise<void
 
 interface RecordedFleet {
   readonly clusters: readonly string[];
-  /** Those whose programs can be replaced. */
+  /** The clusters whose programs can be replaced. */
   readonly withPrograms: readonly string[];
   record(environment: FleetEnvironment): Promise<void>;
   /** Workflow ids by the names of their histories. */
@@ -220,7 +220,7 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
 
-/** A fleet passes over its first cluster, and a cluster waits by itself. */
+/** Runs a fleet that skips over its frozen first cluster, and a frozen cluster without a fleet. */
 async function recordFreeze(environment: FleetEnvironment): Promise<void> {
   const freezes = new FreezeClient({ store: { controlDir: environment.controlDir } });
   await environment.cli('inventory', 'put', environment.path('inventory.yaml'));
@@ -234,7 +234,7 @@ async function recordFreeze(environment: FleetEnvironment): Promise<void> {
   await environment.clusters.result('c');
 }
 
-/** The only history of its type, by that. */
+/** The workflow types that have only one history, by the name of that history. */
 export const othersByType = {
   'scheduled-fleet': 'scheduledFleet',
   'watch-schedule': 'watchSchedule',

@@ -27,11 +27,11 @@ interface Case {
   readonly prepare?: (fleet: FleetEnvironment) => Promise<unknown>;
   /** `{root}` is the environment's directory. */
   readonly line: string;
-  /** Without the API, it only edits a file. */
+  /** Without the API, the command only edits a file. */
   readonly needsApi?: true;
   /** Returns further arguments, which only the state can give. */
   readonly more?: (fleet: FleetEnvironment) => Promise<string[]>;
-  /** The effect, as Temporal and the machines have it. It must not hold before the command. */
+  /** Checks the effect in Temporal and on the machines. Must be false before the command. */
   readonly holds: Condition;
 }
 
@@ -365,7 +365,7 @@ const freeze: readonly Case[] = [
 ];
 
 export const journeys: Readonly<Record<string, readonly Case[]>> = {
-  // It comes first, because it reverts the machine that all of them share.
+  // This journey comes first, because it reverts the machine that all journeys share.
   'a reverted machine': revertedMachine,
   'a schedule': schedule,
   'a migration': migration,
