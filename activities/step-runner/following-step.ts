@@ -1,7 +1,8 @@
 /**
  * Lets a quick step share the activity of the step before it, because a round trip through Temporal
- * takes longer than the step, and the node is down. It has its own number, fencing token, journal
- * lines and result. If it fails or a pause is stored, the workflow requests it as any other step.
+ * takes longer than the step, and the node is down. The second step has its own number, fencing
+ * token, journal lines and result. If that step fails or a pause is stored, the workflow requests
+ * it like any other step.
  */
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { readControl } from '../../storage/binding/record/control-file.ts';
@@ -31,13 +32,14 @@ export async function stepAndFollower(context: AgentContext, call: Call): Promis
       return { result: answer.result, view, follower: { result, tookMs } };
     }
   } catch {
-    // The log has the error. The step's own activity meets it again, with its own retries.
+    // The error is already logged. The second step is repeated in its own activity, which has
+    // retries.
   }
-  // This attempt or an earlier one may have used the number.
+  // This attempt or an earlier one may have used the second step's number.
   return { ...answer, view: { ...answer.view, step: Math.max(step, answer.view.step) } };
 }
 
-/** No approval, override or order of the first step applies to the second. */
+/** Builds the second step's request, without the first step's approval, overrides or order. */
 function requestAfter({ phase, request }: Call): StepRequest {
   const { contractVersion, agentId, computer, replica, migrationId, lease, step } = request;
   return {
