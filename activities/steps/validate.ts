@@ -65,8 +65,9 @@ async function reportUnequal(
 }
 
 /**
- * Reads the target, and then the whole source, which may stand for the last read before the cutover
- * (CUT-7). Null unless they are equal: only a comparison side by side finds where they differ.
+ * Reads the target and then the whole source. This read of the source may count as the last read
+ * before the cutover (CUT-7). Returns null unless the copies are equal, because only a side-by-side
+ * comparison finds where they differ.
  */
 async function readInTurn(step: Step) {
   const { migration } = step.guard;
@@ -101,7 +102,10 @@ async function compareBoth(step: Step): Promise<Comparison> {
 
 type Comparison = Awaited<ReturnType<typeof compareInstances>>;
 
-/** @param fingerprint from before the comparison, so that the cutover notices a change during it */
+/**
+ * @param fingerprint taken before the comparison, so that the cutover notices any change made
+ * during the comparison
+ */
 async function prove(
   step: Step,
   comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'> & {
@@ -115,7 +119,7 @@ async function prove(
   const { generation } = record;
   const { from, to } = copiesOf(migration);
   const file = `${migration.id}-${generation}-${record.token.lease}_${record.token.step}.json`;
-  // In place, only their parked names tell the two copies apart.
+  // In a migration in place, only the parked names distinguish the two copies.
   const urisOf = ({ ref }: Copy) =>
     isInPlace(migration) ? urisNow(step.context.families, ref) : ref.uris;
   const proof = makeProof({

@@ -1,6 +1,7 @@
 /**
- * The part of each step that concerns `vault.db`, in a compaction that includes it (CUT-17). The
- * file has only one current content at any time, so a rollback after the cutover leaves it alone.
+ * The part of each step that concerns `vault.db`, in a compaction that includes the file (CUT-17).
+ * The file has only one current content at any time, so a rollback after the cutover does not
+ * change the file.
  */
 import { dirname } from 'node:path';
 
@@ -42,7 +43,7 @@ export function vaultDbOf({ vaultDb, id }: Migration): VaultDbNames | null {
   return vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
 }
 
-/** A copy back leaves the file alone. */
+/** Like {@link vaultDbOf}, but null in a copy back, which does not copy `vault.db`. */
 export function vaultDbToCopy(migration: Migration): VaultDbNames | null {
   return migration.direction === 'forward' ? vaultDbOf(migration) : null;
 }
@@ -93,7 +94,7 @@ async function copyVaultDb(
   totals: BulkTotals,
 ): Promise<void> {
   const { files } = step.context;
-  // A late attempt goes on writing to a file that no longer has a name.
+  // Unlink the staged file first, so that a stale attempt can only write to the unlinked file.
   const target = await step.guard.effect(async () => {
     await remove(files, staged);
     return files.open(staged, 'create-exclusive', { isPrivate: true });
@@ -107,7 +108,7 @@ async function copyVaultDb(
     );
     keepEarlyRead(path, old.earlyRead);
   } catch (error) {
-    // It may have filled the disk, on which the rollback needs a little room.
+    // The partial file may have filled the disk, and the rollback needs a little free space.
     await step.guard.effect(() => remove(files, staged));
     throw error;
   } finally {
@@ -148,7 +149,10 @@ function partsOf(step: Step, { first, second }: Readonly<Record<'first' | 'secon
   };
 }
 
-/** Compares the files (EQ-3). Null if there is nothing to prove. @throws `data.corrupt` */
+/**
+ * Compares the old and the new `vault.db` (EQ-3). Null if there is nothing to prove. @throws
+ * `data.corrupt`
+ */
 export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   const names = vaultDbToCopy(step.guard.migration);
   if (names === null) return null;
@@ -185,14 +189,16 @@ async function compareFiles(
   });
 }
 
-/** Reads both files for the cutover. `changed` names the one that prevents it. */
+/**
+ * Reads both files again before the cutover. `changed` names the file that prevents the cutover.
+ */
 export async function readVaultDbsAgain(
   step: Step,
 ): Promise<{ changed?: string; warning?: string }> {
   const names = vaultDbToCopy(step.guard.migration);
   if (names === null) return {};
   const proven = await provenDigest(step);
-  // Only beside its copy can the old file be read in file order.
+  // The old file can be read in file order only while it is compared with its copy.
   const ofBoth = await unlessDamaged(compareFiles(step, names));
   if (ofBoth !== null && ofBoth.digest === proven) return {};
   if ((await digestOf(step, names.staged)) !== proven) return { changed: 'the new vault.db' };
@@ -210,7 +216,8 @@ export async function readVaultDbsAgain(
 export const putVaultDbInPlace = before(async (step, names) => {
   const { context, guard } = step;
   const { files } = context;
-  // Vault may have run since. A file at another name has then come from a backup.
+  // Vault may have run since the fence was removed. A file under any other name must then have come
+  // from a backup.
   if (isUnfenced(guard.migration)) return requireCurrentVaultDb(context, guard.migration);
   const wanted = await choose(step, names);
   await guard.effect(async () => {
@@ -260,7 +267,7 @@ async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
     (await transactionOf(step, staged)) === 0n ||
     (await digestOf(step, parked)) !== null
   ) {
-    // A complete copy without a proof is never used, but it stays if it is the last readable one.
+    // A complete copy without a proof is never used, but it is kept if no other file is readable.
     return 'old';
   }
   if (!(await holdsData(files, parked))) return 'old';
@@ -269,13 +276,16 @@ async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
   throw fail('vault-db.misplaced', { path, found });
 }
 
-/** Without a later transaction, any change of the old file is damage. */
+/**
+ * Whether the old file has had a transaction since the validation. If not, any change of that file
+ * is damage.
+ */
 async function hasLaterTransaction(step: Step, { parked }: VaultDbNames): Promise<boolean> {
   const { vaultDbTransaction = 0 } = findValidationFacts(step.guard.migration);
   return (await transactionOf(step, parked)) > BigInt(vaultDbTransaction);
 }
 
-/** Undefined without a proof. */
+/** The digest of `vault.db` in the proof; undefined if there is no readable proof. */
 async function provenDigest(step: Step): Promise<string | undefined> {
   return (await unlessDamaged(provenVaultDbDigest(inspect(step)))) ?? undefined;
 }

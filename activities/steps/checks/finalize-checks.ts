@@ -1,6 +1,7 @@
 /**
- * The preconditions of finalize (CUT-13, CUT-18). They refuse before the record says `finalize`,
- * while a rollback is still possible. In a later attempt they can only keep the source.
+ * The preconditions of finalize (CUT-13, CUT-18). The checks refuse a finalize before the record
+ * reaches the phase `finalize`, while a rollback is still possible. In a later attempt, a failed
+ * check only makes finalize keep the source.
  */
 import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
 import { contractVersion, replicaText } from '../../../core/ids.ts';
@@ -43,7 +44,10 @@ export interface FinalizeQuestion extends WithSiteTerms {
   readonly signal: AbortSignal;
 }
 
-/** In characters. A failure has at most 4 KiB, and holds this text three times. */
+/**
+ * The limit of a finding in characters. A failure has at most 4 KiB, and holds the finding three
+ * times.
+ */
 const longestFinding = 500;
 
 /**
@@ -94,8 +98,9 @@ async function requireSourceUnneeded(inspection: Inspection): Promise<void> {
 }
 
 /**
- * Checks that the target is undamaged and, unless that is overridden, that the node serves.
- * @returns the doubt that an operator has accepted or an earlier check has left; else null
+ * Checks that the target is undamaged and, unless an operator overrides that check, that the node
+ * serves. @returns the doubt that an operator has accepted or an earlier check has recorded; else
+ * null
  */
 async function requireGoodTarget(
   inspection: Inspection,
@@ -147,7 +152,7 @@ async function whyNotServing(
   if (isDeleted) throw fail('replica.deleted', { replica: replicaText(replica) });
   if (absence !== undefined) return absence === 'sealed' ? 'it is sealed' : 'it is down';
   return probeTarget(context, migration, signal).catch((error: unknown) => {
-    // A probe of the soak has begun at the same moment.
+    // One of the soak's probes began at the same moment, so probe again.
     if (hasCode(error, 'hook.still-running')) return probeTarget(context, migration, signal);
     throw error;
   });
@@ -162,7 +167,8 @@ export async function requireFinalizable(
   context: AgentContext,
   migration: Migration,
 ): Promise<void> {
-  // In that mode the source is the target. A storage host may hold it, or have moved it since.
+  // In binary mode the source is the target. A storage host may own that storage, or may have moved
+  // it since.
   if (migration.mode === 'binary') return;
   const inspection = inspectionOf(context, migration);
   // Moving the source aside destroys nothing, so a finalize that has begun may complete. The
@@ -187,7 +193,8 @@ async function requireTarget(inspection: Inspection): Promise<void> {
     const actual = `${describe(found)} is at ${path}`;
     throw lossOfLive(migration, actual) ?? fail('fence.unexpected', { path, actual });
   }
-  // Once the source has been moved aside, its parked name no longer tells the two apart.
+  // Once the source has been moved aside, its parked name no longer distinguishes the source from
+  // the target.
   if (
     isInPlace(migration) &&
     migration.phase !== 'finalize' &&

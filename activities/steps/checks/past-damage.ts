@@ -13,7 +13,10 @@ import type { Inspection } from './copy-findings.ts';
 
 const event = 'target-damaged';
 
-/** @returns whether the journal has it. The operator must learn of the damage either way */
+/**
+ * Records the damage in the journal. @returns false if the write failed. It does not throw, because
+ * the operator must still learn of the damage
+ */
 export async function noteDamage(inspection: Inspection, reason: string): Promise<boolean> {
   const { context, migration } = inspection;
   const store = recordStore(context, migration.input);
@@ -30,7 +33,7 @@ export async function noteDamage(inspection: Inspection, reason: string): Promis
   }
 }
 
-/** Null if no check of this migration has found any. */
+/** Describes the damage that an earlier check of this migration found; null if there was none. */
 export async function pastDamage({ context, migration }: Inspection): Promise<string | null> {
   const { files, directory } = recordStore(context, migration.input);
   const found = await findLastLine(

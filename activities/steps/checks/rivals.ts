@@ -33,9 +33,9 @@ import { noteOffer, wasAnswered } from './shown-writes.ts';
 
 /** A copy that holds, or may hold, writes that the kept copy lacks. */
 export interface Rival extends Pick<OtherCopy, 'side' | 'tag' | 'isOwn'> {
-  /** Null if it cannot be read. */
+  /** Null if the copy cannot be read. */
   readonly outline: StateOutline | null;
-  /** For an operator: where it is, and what it holds. */
+  /** Tells an operator where the copy is, and what it holds. */
   readonly found: string;
   /** An earlier step has recorded that the operator gave up a copy in this state. */
   readonly isGivenUp: boolean;
@@ -43,13 +43,16 @@ export interface Rival extends Pick<OtherCopy, 'side' | 'tag' | 'isOwn'> {
 
 export interface Choice {
   readonly kept: Side;
-  /** The other side's own copy was just read, and has changed, so its outline is not trusted. */
+  /**
+   * Set if the other side's own copy was just read and has changed. Its entries are then compared,
+   * because its outline cannot be trusted.
+   */
   readonly comparesEntries?: boolean;
 }
 
 export async function rivalsOf(inspection: Inspection, choice: Choice): Promise<Rival[]> {
   const { migration } = inspection;
-  // Before that, no copy but the source has held the node's state.
+  // Before the first `copy` step, only the source has held the node's state.
   if (resultsOf(migration, 'copy').length === 0) return [];
   const givenUp = migration.results.flatMap((it) => commonFactsOf(it).givenUp?.split('\n') ?? []);
   const rivals: Rival[] = [];
@@ -66,9 +69,9 @@ export async function undecidedRivals(inspection: Inspection, choice: Choice): P
 }
 
 /**
- * For a step that keeps the target.
- * @param offer another way out, for the operator
- * @throws `migration.needs-choice` unless the operator has given up each rival as it is now
+ * Checks the rivals for a step that keeps the target. @param offer an alternative to show to the
+ * operator @throws `migration.needs-choice` unless the operator has given up each rival as it is
+ * now
  */
 export async function requireGivenUp(
   inspection: Inspection,
@@ -91,7 +94,10 @@ export async function requireGivenUp(
   }
 }
 
-/** The facts by which later steps know not to ask again. A further write makes them ask. */
+/**
+ * Returns the facts that record which rivals were given up, so that later steps do not ask again.
+ * They do ask again if a rival receives another write.
+ */
 export function givingUp(rivals: readonly Rival[]): Pick<StepFacts['repoint'], 'givenUp'> {
   return rivals.length === 0 ? {} : { givenUp: rivals.map(stateOf).join('\n') };
 }
@@ -151,7 +157,7 @@ export async function hasTargetDiverged({ context, migration }: Inspection): Pro
   );
 }
 
-/** Whether it could be the copied state after a loss, as of a file. */
+/** Whether the outline could be the copied state with some data missing, such as a lost file. */
 function isBehindCopied(migration: Migration, outline: StateOutline): boolean {
   const copied = copiedOutline(migration);
   return copied !== null && regression(copied, outline) === null;

@@ -1,6 +1,6 @@
 /**
- * Binds an accepted loss to the writes that its question has shown (CUT-26). A step that asks has
- * no result in the record, so the journal keeps the question.
+ * Ties an accepted loss to the writes that the operator was shown (CUT-26). A step that asks for a
+ * choice stores no result in the record, so the question is kept in the journal.
  */
 import type { Loss } from '../../../core/migration/losses.ts';
 import type { Migration } from '../../../storage/binding/migration/copies.ts';
@@ -16,7 +16,7 @@ const event = 'loss-offered';
 
 export interface Offer {
   readonly loss: Loss;
-  /** The states of the copies that it gives up. */
+  /** The states of the copies that the operator would give up. */
   readonly states: string;
 }
 
@@ -39,7 +39,10 @@ export async function noteOffer(inspection: Inspection, offer: Offer): Promise<v
   });
 }
 
-/** How often the loss had been accepted at its last offer; null if that showed other states. */
+/**
+ * How many times the loss had been accepted when it was last offered. Null if that offer showed
+ * other states, or if there was no offer.
+ */
 async function acceptancesAtOffer(
   { context, migration }: Inspection,
   { loss, states }: Offer,
