@@ -1,4 +1,4 @@
-/** Keeps a request that does not name an abandon from undoing it (OPS-16). */
+/** Ensures that a request undoes an abandon only if it names that abandon's id (OPS-16). */
 import { standingOf } from '../../core/decisions/ledger.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { resumeCommand, subjectText } from '../../core/situation/commands.ts';
@@ -33,20 +33,25 @@ export async function requireNotAbandoned(
     (isStored ?? (await sources.recall({ subject, id }))?.past != null);
   const found = isKnown ? await findInterrupted(sources, wanted) : null;
   if (found === null) return;
-  // A start continues only its own run.
+  // A start continues only the run that it names, and none of the run's parents.
   const run = { ...found, parent: null, above: null };
   const accounts = await lastAccounts(sources, run);
   requireNamed(await readSituation(sources, run, { isWhole: true, accounts }), lift);
 }
 
-/** Makes a `run.abandoned` name the command that the operator has run, and keeps other errors. */
+/**
+ * Puts the operator's command into a `run.abandoned` error. Other errors are returned unchanged.
+ */
 export function namingCommand(error: unknown, command: string): unknown {
   if (!hasCode(error, 'run.abandoned')) return error;
   const { subject = '', actual = '', lift = '' } = error.details;
   return fail('run.abandoned', { subject, actual, command, lift });
 }
 
-/** Without the store, only the closed workflow knows who has abandoned it, as a status shows. */
+/**
+ * Reads the closed workflow's accounts if the store does not know who abandoned the run. Only that
+ * workflow then knows the author that a status shows.
+ */
 export async function lastAccounts(
   sources: RunSources,
   { workflowId, cause, recalled }: InterruptedRun,

@@ -1,6 +1,7 @@
 /**
- * A workflow has taken a pause or a stop. An agent that is cut off still rescues its node, so the
- * hold is in effect only once each machine that could do that has it in its record (OPS-20).
+ * Confirms a pause or a stop that a workflow has accepted. An agent that is cut off still rescues
+ * its node, so the hold is in effect only once every machine that could rescue a node has the hold
+ * in its record (OPS-20).
  */
 import pLimit from 'p-limit';
 
@@ -24,7 +25,7 @@ export interface Confirmer extends Pick<Holder, 'sources' | 'store' | 'signal'> 
   sleep(ms: number): Promise<unknown>;
 }
 
-/** What is not confirmed yet: a machine, or a workflow that has not answered. */
+/** A machine that has not confirmed the hold yet, or a workflow that has not answered. */
 interface Open {
   readonly workflowId: string;
   readonly placed?: PlacedReplica;
@@ -45,7 +46,7 @@ export async function confirmHold(
   { request, accepted }: { readonly request: HoldRequest; readonly accepted: Accepted },
 ): Promise<Accepted> {
   const seen = accepted.fresh ? null : await confirmer.status(subject.workflowId).catch(() => null);
-  // The request is repeated after somebody has lifted its hold.
+  // This is a repeated request, and somebody has lifted its hold in the meantime.
   if (seen?.paused === false && seen.stage !== 'stopped') return accepted;
   const open = await untilConfirmed(confirmer, subject.workflowId);
   if (open.length === 0) return accepted;
@@ -102,7 +103,10 @@ function partsOf(status: ClusterStatus | FleetStatus): string[] {
     .map(({ cluster }) => clusterWorkflowId(cluster));
 }
 
-/** A fleet lists its calm, soaking clusters last, so any other may be missing after the last. */
+/**
+ * Whether a fleet's status may omit clusters that have a node down. The status lists a limited
+ * number of clusters, and lists last those that soak and need no attention.
+ */
 function omitsParts(status: ClusterStatus | FleetStatus): boolean {
   const last = 'members' in status ? undefined : status.clusters[namedClusters - 1];
   return last !== undefined && (last.stage !== 'soaking' || last.attention != null);

@@ -1,6 +1,6 @@
 /**
- * Signals each queued hold to its run's workflow (OPS-20). A client does so too, but only if
- * Temporal answers at that moment. A workflow that starts later reads the store itself.
+ * Signals each queued hold to its run's workflow (OPS-20). The client also signals the hold, but
+ * only if Temporal answers at that moment. A workflow that starts later reads the store itself.
  */
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { Messenger } from './pass-hold-on.ts';

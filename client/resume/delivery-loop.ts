@@ -1,4 +1,7 @@
-/** Tells workflows of the holds that were kept for them (OPS-20), and of their terminated parts. */
+/**
+ * Delivers queued holds to their workflows (OPS-20), and tells rollouts which of their parts were
+ * terminated.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { messageOf } from '../../core/errors.ts';
@@ -7,7 +10,7 @@ import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { deliverHolds } from './deliver-holds.ts';
 import { GonePartReports } from './report-gone-parts.ts';
 
-/** The pause between two searches. */
+/** The interval between two searches. */
 const holdsMs = 10_000;
 
 /** Runs until `signal` is aborted. It never rejects. */

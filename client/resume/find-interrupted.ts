@@ -15,25 +15,28 @@ export interface InterruptedRun {
   readonly id: string;
   readonly cause: Cause;
   readonly answers: RunAnswers;
-  /** The workflow id of the rollout that it was a part of, even if that has left it. */
+  /**
+   * The workflow id of the rollout that this run was a part of, even if that rollout has left the
+   * run to continue alone.
+   */
   readonly above: string | null;
   readonly startedMs: number | null;
   readonly recalled: Recalled | null;
-  /** The rollout that continues it. A running one does so at its own resume. */
+  /** The rollout that continues this run. A running rollout does so when it is resumed. */
   readonly parent: InterruptedRun | { readonly running: string } | null;
-  /** A migration's record. */
+  /** For a migration, the record on its machine. */
   readonly placed?: PlacedRecord;
 }
 
 export interface Wanted {
   readonly workflowId: string;
-  /** Also finds this run if it is not the newest, as a start does. */
+  /** The id of the run to find, even if it is not the newest. A start passes this id. */
   readonly id?: string | undefined;
-  /** Where a migration is, besides the machines that Temporal and the store name. */
+  /** A machine to search for the migration, besides those that Temporal and the store name. */
   readonly host?: string | undefined;
 }
 
-/** Null if the run is running, has ended or is unknown. */
+/** Finds the interrupted run. Null if the run is running, has ended or is unknown. */
 export async function findInterrupted(
   sources: RunSources,
   wanted: Wanted,
@@ -52,7 +55,8 @@ async function findRollout(
   const recall = (id?: string) => sources.recall({ subject: workflowId, id, withDetails: true });
   const newest = await recall(named);
   const past = newest?.past ?? null;
-  // A failed workflow was refused, and a restored Temporal lacks the newer runs.
+  // Prefer the store's run if the last workflow failed, which means that its start was refused, or
+  // if Temporal was restored from a backup and lacks the newer runs.
   const isStoreNewer =
     past !== null && (latest?.run === 'failed' || past.startedMs >= (latest?.startedMs ?? 0));
   const id = named ?? (isStoreNewer ? past.id : latest?.id) ?? null;
@@ -133,7 +137,7 @@ async function findMigration(
   return above !== null && run?.parent === null && placed.record?.migrationId === null ? null : run;
 }
 
-/** @param argument of a migration's workflow */
+/** Extracts the input from the argument of a migration's workflow. */
 export function inputIn(argument: unknown): MigrationInput | undefined {
   type Holding = { input?: MigrationInput };
   const given = (argument ?? {}) as Holding & { state?: Holding; start?: Holding };

@@ -1,7 +1,8 @@
 /**
- * Carries out a pause or a stop that no workflow has taken (OPS-20). The control store keeps it,
- * and it is passed on to the workflows and machines that can still be reached. Only a hold that is
- * in effect returns; any other ends with an error that says how far it has come.
+ * Carries out a pause or a stop that no workflow has accepted (OPS-20). The hold is queued in the
+ * control store, and passed on to the workflows and machines that are still reachable. The call
+ * returns only if the hold is in effect. Otherwise it throws an error that says how far the hold
+ * got.
  */
 import type {
   KeepAnswer,
@@ -21,7 +22,7 @@ import type { RunSources } from './run-sources.ts';
 
 export type HoldRequest = DecisionRequest & Pick<Hold, 'kind'>;
 
-/** The same record that the workflow makes of the request. */
+/** Builds the same decision record that the workflow would create for the request. */
 export function holdFor({ workflowId }: RunSubject, request: HoldRequest): Hold {
   return decisionOf(request.kind, workflowId, request);
 }
@@ -37,7 +38,7 @@ export interface Holder extends Messenger {
   send(): Promise<Accepted>;
 }
 
-/** Whether the request has failed for want of a workflow that could take it. */
+/** Whether the request failed because no workflow could accept it. */
 export function isUntaken(error: unknown): boolean {
   const codes = [
     'control.unreachable',
@@ -50,8 +51,8 @@ export function isUntaken(error: unknown): boolean {
 }
 
 /**
- * @param given.failure why the workflow has not taken it, which is thrown if the run has ended
- * @throws `hold.kept`, `hold.not-on-machine`, `hold.not-kept`, `control.unreachable`
+ * @param given.failure the error from sending the request to the workflow. It is rethrown if the
+ * run has ended @throws `hold.kept`, `hold.not-on-machine`, `hold.not-kept`, `control.unreachable`
  */
 export async function holdRun(
   holder: Holder,
@@ -63,7 +64,7 @@ export async function holdRun(
   const isSilent = hasCode(failure, 'control.unreachable');
   const latest = await sources.latest(workflowId);
   const isRunning = latest?.run === 'running';
-  // It has just been continued, or has refused the request for a reason of its own.
+  // The run has just been continued, or its workflow refused the request for a reason of its own.
   if (isRunning && !isSilent && (await sources.accounts?.(workflowId))?.[0]?.holds !== undefined)
     return holder.send();
   const run = await (isRunning
@@ -91,8 +92,8 @@ export async function holdRun(
 }
 
 /**
- * Keeps the hold for the run that the store has as open. The store worker signals it later.
- * @throws `hold.kept`, `hold.not-on-machine`, and `failure` if nothing was kept
+ * Queues the hold for the subject's open run in the store. The store worker signals the hold later.
+ * @throws `hold.kept`, `hold.not-on-machine`, and `failure` if nothing was queued
  */
 export async function holdWithoutTemporal(
   store: HoldKeeper,
@@ -129,7 +130,8 @@ async function runWithout(
     const replicas = found.placed === undefined ? replicasIn(found.recalled) : [found.placed];
     return { subject: workflowId, id: found.id, isRunning: false, replicas };
   }
-  // If Temporal was lost and the machine is silent, only its rollout tells of a member.
+  // If Temporal's data was lost and the machine does not answer, a member can only be found through
+  // its rollout.
   if (!workflowId.startsWith('replica/') || (await sources.latest(workflowId)) !== null)
     return null;
   const run = await storedRun(store, subject);
@@ -139,7 +141,7 @@ async function runWithout(
   return (await sources.latest(rollout))?.run === 'running' ? null : run;
 }
 
-/** The subject's open run in the store. That of a member is its cluster's rollout. */
+/** The subject's open run in the store. For a member, this may be its cluster's rollout. */
 async function storedRun(store: HoldKeeper, { workflowId }: RunSubject): Promise<HeldRun | null> {
   const known = { subject: workflowId, isRunning: false };
   const own = await store.recall({ subject: workflowId, withDetails: true });

@@ -1,4 +1,4 @@
-/** Passes a hold that the store keeps on to the workflows and machines below its run (OPS-20). */
+/** Forwards a queued hold to the workflows and machines that belong to the held run (OPS-20). */
 import pLimit from 'p-limit';
 
 import type { PlacedReplica } from '../../activities/contract.ts';
@@ -22,13 +22,13 @@ export interface Messenger {
 export interface HeldRun {
   readonly subject: string;
   readonly id: string;
-  /** It has a workflow, which has not answered. */
+  /** The run has a workflow, but that workflow has not answered. */
   readonly isRunning: boolean;
   readonly replicas: readonly PlacedReplica[];
 }
 
 interface Reach {
-  /** It is a migration, and its machine has the hold. */
+  /** The run is a migration, and its machine has the hold. */
   readonly isInEffect: boolean;
   /** The replicas whose nodes may start although they are held. Null if those are unknown. */
   readonly unreached: readonly PlacedReplica[] | null;
@@ -36,13 +36,16 @@ interface Reach {
 
 const askedAtOnce = 16;
 
-/** It never fails, because the hold is kept already, and the store worker signals it too. */
+/** Never fails, because the hold is already queued, and the store worker also signals it. */
 export function passHoldOn(messenger: Messenger, run: HeldRun, hold: Hold): Promise<Reach> {
   const pass = run.isRunning ? toWorkflow : toParts;
   return pass(messenger, run, hold).catch(() => ({ isInEffect: false, unreached: null }));
 }
 
-/** The workflow passes it on when it has a worker. Until then, no machine can be reached. */
+/**
+ * Signals the hold to the run's workflow, which forwards it once a worker is available. Until then,
+ * the hold reaches no machine.
+ */
 async function toWorkflow(messenger: Messenger, run: HeldRun, hold: Hold): Promise<Reach> {
   const { subject, id, replicas } = run;
   await messenger.signal(subject, { id: runIdOf(run), hold });
@@ -61,7 +64,8 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: Hold): Promise<
   const { subject, replicas } = run;
   const isMigration = subject.startsWith('replica/');
   const id = runIdOf(run);
-  // The records come first. If no workflow runs afterwards, their leases belong to closed ones.
+  // Read the records first. If no workflow is running afterwards, the leases in those records
+  // belong to closed workflows.
   const records = await messenger.sources.records(replicas, true);
   const sources = askingOnce(messenger.sources);
   const ownRun = async (workflowId: string): Promise<LatestRun | null> => {
@@ -77,7 +81,7 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: Hold): Promise<
     const [cluster, member] = await Promise.all([ownRun(clusterId), ownRun(memberId)]);
     const isOpen = belongsTo(record?.migrationId, id);
     const isSilent = record === undefined;
-    // Temporal knows every member that has begun, unless it has lost their rollout too.
+    // Temporal knows every member that has begun, unless Temporal has also lost the rollout.
     const mayBeDown = member === null ? cluster === null : mayHaveStoppedNode(member);
     if (isSilent && (isMigration || mayBeDown)) unreached.push({ replica, host });
     const isAtRisk = isMigration || isSilent || (isOpen && isInTransition(record?.phase ?? null));
@@ -92,7 +96,10 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: Hold): Promise<
   return { isInEffect: isMigration && obeyed[0] === true, unreached };
 }
 
-/** Temporal lists a phase some seconds late, so only a soak, which lasts, rules a stop out. */
+/**
+ * Whether the migration may have stopped its node. Temporal lists a phase some seconds late, so
+ * only a long phase, the soak, proves that the node is up.
+ */
 export function mayHaveStoppedNode({
   run,
   outcome,

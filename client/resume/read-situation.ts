@@ -1,6 +1,6 @@
 /**
  * Collects the answers from which core/situation/ works out a run's situation. A running workflow's
- * accounts say most of it. The store and the agents are asked only for the rest.
+ * accounts provide most of the answers. The store and the agents are asked only for the rest.
  */
 import pLimit from 'p-limit';
 
@@ -17,19 +17,22 @@ import { belongsTo, recordedFacts, storedFacts } from './source-facts.ts';
 export interface RunningRun {
   readonly workflowId: string;
   readonly id: string;
-  /** Its own comes first. Undefined if it has not answered. */
+  /** The run's own account comes first. Undefined if the workflow has not answered. */
   readonly accounts: readonly Account[] | undefined;
 }
 
 interface ReadOptions {
-  /** What a closed workflow has said last, in case the store knows less. */
+  /** The last accounts of a closed workflow, in case the store knows less. */
   readonly accounts?: readonly Account[] | undefined;
   readonly replicas?: readonly PlacedReplica[];
   /** Also reads every other part that a resume would continue. */
   readonly isWhole?: boolean;
 }
 
-/** Of a running fleet's clusters without a workflow, the others are named as not checked. */
+/**
+ * The most clusters without a workflow that are looked up for a running fleet. The rest are
+ * reported as not checked.
+ */
 const mostLookedUp = 10;
 const describedAtOnce = 16;
 
@@ -51,7 +54,7 @@ export async function readAnswers(
   const reading = { sources, id, runs: new Map<string, RunAnswers>() };
   const { runs } = reading;
   if ('cause' in run) {
-    // Its nodes may have started or stopped since.
+    // Drop the state of the nodes, which may have started or stopped since the last report.
     addReported(
       runs,
       accounts.map(({ isDown: _isDown, start: _start, ...lasting }) => lasting),
@@ -63,7 +66,7 @@ export async function readAnswers(
   } else {
     const [own] = run.accounts ?? [];
     const parent = own?.parent ?? null;
-    // A run that is not held has nothing to learn from a parent that is running.
+    // A running parent is read only if the run may be held.
     const isFree = own?.holds?.length === 0;
     if (parent !== null && (!isFree || (await sources.latest(parent))?.run !== 'running'))
       await readParents(reading, parent, subject);
@@ -188,12 +191,18 @@ async function unaccounted(
   return [...parts.filter(({ holds }) => !holds), ...gone];
 }
 
-/** Its rollout neither asks nor restarts such a member, and only a workflow can lift its hold. */
+/**
+ * Whether the member has failed and is held. Its rollout neither queries nor restarts such a
+ * member, and only a workflow can lift the hold.
+ */
 function isHeldInFailure({ subject, hasFailed, holds = [] }: Account): boolean {
   return subject.startsWith('replica/') && hasFailed === true && holds.length > 0;
 }
 
-/** Keeps the member's account unless its machine is known, which tells whether it is down. */
+/**
+ * If the member's workflow is gone, asks its machine whether the node is down. If the machine is
+ * unknown, the member's last account is kept.
+ */
 async function readIfGone(reading: Reading, subject: string): Promise<void> {
   const { sources, id } = reading;
   if (!isGone(await sources.latest(subject))) return;

@@ -1,4 +1,4 @@
-/** Carries out a resume in each of its forms, and says what it has done (OPS-16). */
+/** Carries out every form of resume, and reports what the resume did (OPS-16). */
 import { idsOf } from '../../core/decisions/decision.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { rolloutIdOf } from '../../core/ids.ts';
@@ -23,7 +23,7 @@ import { askingOnce, type RunSources } from './run-sources.ts';
 export interface ResumeRequest extends ResumeForm {
   /** If false, a run that needs the role `approve` is not continued. The API sets it (AUTH-1). */
   readonly mayUndoAbandon?: boolean;
-  /** Of a fleet: migrates these clusters again, although a person has rolled them back. */
+  /** For a fleet, the clusters to migrate again although a person has rolled them back. */
   readonly clusters?: readonly string[];
   /** A migration's machine, if neither Temporal nor the control store knows it. */
   readonly host?: string;
@@ -34,8 +34,8 @@ export interface Continuer {
   /** The caller, whose own pause a plain resume lifts. */
   readonly by: string;
   /**
-   * Starts the run's workflow, which ends the decisions with these ids.
-   * @returns false if somebody else has just done so
+   * Starts the run's workflow, which ends the decisions with these ids. @returns false if somebody
+   * else has just started the workflow
    */
   start(run: InterruptedRun, lift: readonly string[]): Promise<boolean>;
   /** Sends `continuePart` to a running rollout. */
@@ -47,9 +47,8 @@ export interface Continuer {
 }
 
 /**
- * Null unless the run is interrupted.
- * @throws `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`,
- *   `usage.invalid`
+ * Continues an interrupted run. Returns null if the run is not interrupted. @throws
+ * `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`, `usage.invalid`
  */
 export async function continueRun(
   continuer: Continuer,
@@ -77,7 +76,7 @@ export async function continueRun(
     throw fail('rollout.illegal-action', { action: 'resume', subject: text, required, actual });
   }
   const unchanged = { fresh: false, [idName]: found.id, resumed: resumed('nothing', situation) };
-  // Its running parent is held, or continues it unasked.
+  // The run's parent is running, and either is held or continues the run automatically.
   if (!undoes && situation.next?.ifInterrupted !== true) return unchanged;
   const { approval: reason } = situation;
   if (reason !== null && !mayUndoAbandon)
@@ -133,7 +132,7 @@ export async function resumeRunning(
     return answer;
   });
   if (accounts === undefined) return accepted;
-  // The request has its effect, so a source that fails now must not fail it.
+  // The resume has taken effect, so a failure to read the situation must not fail the request.
   const run = { workflowId, id: accepted[idName] ?? '', accounts };
   const before = await readSituation(sources, run).catch(() => null);
   if (before === null) return accepted;
@@ -161,7 +160,7 @@ async function ifNeedless(
   if (lift === undefined) return answer;
   const { next } = situation;
   const holds = situation.holds.filter(({ kind }) => kind !== 'abandoned');
-  // A hold above comes first, unless its rollout has left this run.
+  // A parent's hold must be lifted first, unless that rollout has left this run to continue alone.
   const first = next !== null && isAbove(next.subject, workflowId) ? next.subject : workflowId;
   const isHeld = holds.some(({ subject }) => subject === workflowId);
   const other = holds.find(({ subject, id: name }) =>

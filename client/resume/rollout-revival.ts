@@ -19,7 +19,10 @@ export type Revival =
   | {
       readonly type: 'migrateFleet';
       readonly request: MigrateFleetRequest;
-      /** What a signed order of this input covers; null if the store has not answered. */
+      /**
+       * The root digest that a signed order for this input covers; null if the store has not
+       * answered.
+       */
       readonly root: string | null;
     };
 
@@ -33,9 +36,9 @@ type Argument<Request> = Partial<Request> & {
 };
 
 /**
- * Takes the input from the store. Temporal's history has it too, for a run that ended before the
- * store had it, such as one of an earlier release.
- * @throws `rollout.needs-start`, `run.store-silent`
+ * Takes the input from the store. Falls back to Temporal's history if the workflow closed before
+ * the store had the input, as in a run of an earlier release. @throws `rollout.needs-start`,
+ * `run.store-silent`
  */
 export async function revivalOf(sources: RunSources, run: InterruptedRun): Promise<Revival> {
   const isInHistory =
@@ -49,7 +52,7 @@ export async function revivalOf(sources: RunSources, run: InterruptedRun): Promi
   throw withoutInput(run, 'neither the control store nor Temporal has its input');
 }
 
-/** @param reason applies if the store has answered */
+/** @param reason used only if the store has answered */
 export function withoutInput(run: InterruptedRun, reason: string): Error {
   if (run.recalled !== null) return needsStart(run, reason);
   return fail('run.store-silent', { subject: subjectText(run.workflowId) });

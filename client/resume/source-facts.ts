@@ -44,14 +44,15 @@ export function recordedFacts(
   };
 }
 
-/** Whether the first is the run with this id, or a migration of it. */
+/** Whether `runId` is the run `id` itself, or one of that rollout's migrations. */
 export function belongsTo(runId: string | null | undefined, id: string): boolean {
   return runId === id || rolloutIdOf(runId ?? '') === id;
 }
 
 /**
- * Whether a running workflow's status gets its situation. Until the workflow has found its parts,
- * that needs the store, so only a held one waits for it. It would print a plain resume otherwise.
+ * Whether to add the situation to a running workflow's status. Until the workflow has found its
+ * parts, reading the situation needs the store. Only the status of a held run waits for the store
+ * then, because that status would otherwise suggest a plain resume.
  */
 export function needsSituation(accounts: readonly Account[], status: unknown): boolean {
   const { paused, stage } = (status ?? {}) as { paused?: boolean; stage?: string };
@@ -63,7 +64,10 @@ interface Accounted {
   readonly status: { readonly accounts?: readonly Account[] } | null;
 }
 
-/** A cluster's accounts. Its running migrations know more than their last reports. */
+/**
+ * Returns a cluster's accounts, with each running migration's own account in place of its last
+ * report, which may be outdated.
+ */
 export function withLiveAccounts(
   report: Accounted & { readonly migrations: readonly Accounted[] },
 ): Account[] | undefined {

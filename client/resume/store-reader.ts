@@ -1,4 +1,4 @@
-/** Kept apart from its interface, so that other clients do not load the store. */
+/** Has its own file, so that clients that only import the interface do not load the store. */
 import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { keepHold, storeDecisions } from '../../control/runs/stored-decisions.ts';
