@@ -18,9 +18,9 @@ export class DecisionTable {
   }
 
   /**
-   * Durably adds the decisions that the table lacks.
-   * @param how.isQueued no workflow has taken them, so they are yet to be delivered
-   * @param how.converts they are all that earlier releases have stored for this fleet or cluster
+   * Durably adds the decisions that the table lacks. @param how.isQueued no workflow has accepted
+   * the decisions, so they still have to be delivered @param how.converts the fleet or cluster
+   * whose decisions from earlier releases are all in `given`
    */
   add(
     given: readonly RunDecision[],
@@ -42,13 +42,16 @@ export class DecisionTable {
     });
   }
 
-  /** A fleet's rollout, those of its clusters and their members' migrations have one id. */
+  /**
+   * Returns the decisions of a run. A fleet's rollout, its clusters' rollouts and their members'
+   * migrations share one id.
+   */
   withId(runId: string): Decision[] {
     const rows = this.#tables.all('SELECT content FROM decision WHERE run_id = ?', runId);
     return rows.flatMap((row) => decisionSchema.safeParse(contentOf(row)).data ?? []);
   }
 
-  /** Those of the fleets and clusters whose earlier decisions are not in this table yet. */
+  /** Returns the fleets and clusters whose earlier decisions are not in this table yet. */
   unconverted(subjects: readonly string[]): string[] {
     const sql = 'SELECT subject FROM converted_run WHERE subject = ?';
     return this.#tables.read(() => subjects.filter((one) => this.#tables.one(sql, one) === null));

@@ -55,7 +55,10 @@ const actions = [
   ...['migration', 'cluster', 'fleet'].flatMap((kind) => [`${kind}.pause`, `${kind}.abandon`]),
 ];
 
-/** @param unit a fleet, or a cluster with the migrations of its members */
+/**
+ * Reads the decisions that earlier releases stored for `unit`, which is a fleet, or a cluster with
+ * the migrations of its members.
+ */
 export async function earlierDecisions(store: ControlStore, unit: string): Promise<RunDecision[]> {
   const found: RunDecision[] = [];
   const own = await store.audit.latest({ subject: unit, actions });
@@ -73,7 +76,10 @@ export async function earlierDecisions(store: ControlStore, unit: string): Promi
   return found;
 }
 
-/** The fleet's own record replaces a pause that it passed on, unless the cluster has left it. */
+/**
+ * Drops a pause that a fleet passed on to a cluster, because the fleet's own record replaces that
+ * pause. The pause stays if the cluster has left the fleet.
+ */
 async function unlessOfFleet(store: ControlStore, one: RunDecision): Promise<RunDecision[]> {
   const { by, subject } = one.decision;
   if (!by.startsWith('fleet/')) return [one];
@@ -90,7 +96,8 @@ async function ofKeptRun(store: ControlStore, unit: string, past: RunPast): Prom
   if (run.rollback && (run.kind === 'fleet' || isByPerson(run.rollback)))
     found.push(unprinted('rolled-back', unit, run.rollback));
   if (run.kind === 'cluster') found.push(...(await ofMembers(store, { run, version, past })));
-  // Only the line of a skip has its author, and its reason is the name of the part.
+  // Only a skip's audit line records who skipped. The line's reason is the name of the skipped
+  // part.
   for (const line of await store.audit.latest({ subject: unit, actions: ['skip'] })) {
     const part = line.reason;
     if (partsOfId(line)[0] !== runId) continue;
@@ -122,7 +129,7 @@ async function ofMembers(
     if (abandon && subject.startsWith(below))
       found.push(earlierDecision('abandoned', subject, abandon));
   }
-  // 0.12.0 has stored only whether anything was abandoned.
+  // 0.12.0 stored only whether anything was abandoned.
   if (run.hasAbandon === true && run.accounts === undefined && !past.isAbandoned)
     found.push(earlierDecision('abandoned', `${below}/<member>`, unknownAuthor));
   for (const line of await requests('migration.abandon')) {
@@ -145,7 +152,7 @@ async function ofMembers(
   return found;
 }
 
-/** A rollback or a skip had no id. */
+/** Builds the record of a rollback or a skip, which had no id in earlier releases. */
 function unprinted(kind: StandingKind, subject: string, { by, reason, atMs }: Authored): Decision {
   const { id } = decisionOf(kind, subject, { operationId: 'before 0.17.0', by });
   return { id, kind, subject, by, reason, ...(atMs !== undefined && { atMs }) };
@@ -206,7 +213,7 @@ function standingIn({ holds, abandon, queued, taken, lifted }: Folded): Decision
   const waiting = queued.flatMap((line) => {
     const operationId = partsOfId(line).slice(2).join('/');
     const at = taken.findIndex((id) => id.endsWith(`/${operationId.replace(/^@\d+\//, '')}`));
-    // A member's `pause` line lacks the hold's time, which the line that has queued it has.
+    // A member's `pause` line lacks the hold's time, so use the line that queued the hold.
     const isOfMember = line.subject.startsWith('replica/') && at >= lifted;
     return at === -1 || isOfMember ? { hold: holdIn(line), isTaken: at !== -1 } : [];
   });
@@ -228,7 +235,7 @@ function holdIn(line: AuditLine): Decision {
   );
 }
 
-/** 0.16.0 has put the time of a hold into the id of its line. */
+/** Reads the time of a hold from the id of its audit line, where 0.16.0 stored it. */
 export function holdTimeOf({ id }: { readonly id: string }): number | undefined {
   const [, time] = /\/@(\d{1,15})\//.exec(id) ?? [];
   return time === undefined ? undefined : Number(time);

@@ -43,7 +43,7 @@ export class KeptRunTable {
     return row && versionOf(row);
   }
 
-  /** A fleet's rollout and those of its clusters have one id. */
+  /** Returns every run with this id, which a fleet's rollout shares with its clusters' rollouts. */
   withId(id: string): KeptVersion[] {
     return this.#tables.all('SELECT * FROM kept_run WHERE run_id = ?', id).map(versionOf);
   }

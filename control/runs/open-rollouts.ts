@@ -6,15 +6,18 @@ import { pastActions, runPasts, type RunPast } from './run-past.ts';
 export interface OpenFleet {
   readonly subject: string;
   readonly id: string;
-  /** The subjects of its open clusters that have no result. Its resume continues them. */
+  /**
+   * The subjects of the fleet's open clusters that have no result. A resume of the fleet continues
+   * these clusters.
+   */
   readonly parts: readonly string[];
 }
 
-/** What `orphans` begins with. */
+/** The store's data from which `orphans` starts its search. */
 export interface OpenRollouts {
   /** The subjects whose newest rollout has not ended, and is not abandoned. */
   readonly subjects: readonly string[];
-  /** The fleets among them. */
+  /** The fleets among those subjects. */
   readonly fleets: readonly OpenFleet[];
   /** The machines of the stored inventory. */
   readonly hosts: readonly string[];
@@ -38,7 +41,7 @@ export async function rolloutSubjects({ runs }: ControlStore): Promise<string[]>
   return (await runs.subjects()).filter((subject) => !subject.startsWith('replica/'));
 }
 
-/** The newest run of each subject, unless it has ended. An abandoned one has not. */
+/** The newest run of each subject, unless that run has ended. An abandoned run counts as open. */
 export async function unendedRuns(
   { audit }: ControlStore,
   all: readonly string[],
@@ -55,7 +58,7 @@ export async function unendedRuns(
   return found;
 }
 
-/** @param ids of the open rollouts, by subject */
+/** @param ids the ids of the open rollouts, by subject */
 async function partsOf(
   { runs, rollouts }: ControlStore,
   { subject, id }: Omit<OpenFleet, 'parts'>,

@@ -33,7 +33,7 @@ export interface RecallRequest {
   readonly input?: ClusterRollout | undefined;
   /** Adds {@link Recalled.details}, which a workflow does not need. */
   readonly withDetails?: boolean | undefined;
-  /** The workflow id of a cluster's fleet, whose decisions apply to it too. */
+  /** The workflow id of a cluster's fleet, whose decisions also apply to the cluster. */
   readonly fleet?: string | null | undefined;
   /** Only {@link Recalled.decisions} is wanted. */
   readonly onlyHolds?: boolean | undefined;
@@ -50,7 +50,7 @@ export interface Recalled {
   /** Null if no workflow of the run has written to the audit log. */
   readonly past: RunPast | null;
   readonly kept: KeptRun | null;
-  /** The next version must be higher. */
+  /** The version of the kept run. The next write must use a higher version. */
   readonly version: number;
   /** How the request's input differs from the stored one; null if it may continue the run. */
   readonly difference: string | null;
@@ -61,9 +61,12 @@ export interface Recalled {
     /** The fleet has recorded the cluster's end, or has skipped it. */
     readonly hasResult: boolean;
   } | null;
-  /** About the run, its parents and a cluster's members. With details, also a fleet's parts. */
+  /**
+   * The decisions about the run, its parents and a cluster's members. With `withDetails`, also
+   * those about a fleet's parts.
+   */
   readonly decisions: Ledger;
-  /** The standing and the coming freezes of the request's clusters. Absent if there are none. */
+  /** The current and future freezes of the request's clusters. Absent if there are none. */
   readonly freezes?: readonly RunFreeze[];
   /** The store's clock, by which freezes begin and end. Only with `freezesOf`, from 0.16.0. */
   readonly nowMs?: number;
@@ -71,13 +74,13 @@ export interface Recalled {
 }
 
 export interface RunDetails {
-  /** The store was restored since the run's start, so it may have lost decisions. */
+  /** The store was restored after the run started, so it may have lost decisions. */
   readonly isRestored: boolean;
   /** The replicas that the run may have stopped, the likely ones first. */
   readonly replicas: readonly PlacedReplica[];
-  /** How many of a fleet's clusters have each outcome, are `open`, and are in the `total`. */
+  /** The number of a fleet's clusters by outcome, plus the keys `open` and `total`. */
   readonly counts?: Readonly<Record<string, number>>;
-  /** Those of a fleet's report. */
+  /** The totals of a fleet's report. */
   readonly totals?: ReportTotals | undefined;
   /** A fleet's input. `root` is what its signed order covers. */
   readonly pinned?: {
@@ -157,8 +160,9 @@ async function pastOf(
 }
 
 /**
- * The first input always passes, because a worker can replace the kept one but no audit line. Of a
- * rollout that an earlier release ran, only the policy can be compared.
+ * Compares the input with the stored input. The run's first input is always accepted, because a
+ * worker can replace the kept input but cannot replace an audit line. For a rollout that an earlier
+ * release ran, only the policy can be compared.
  */
 function differenceOf(
   input: ClusterRollout,

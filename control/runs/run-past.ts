@@ -7,22 +7,25 @@ import type { AuditLine } from '../audit/audit-chain.ts';
 
 export interface RunPast {
   readonly id: string;
-  /** The last start of a workflow for it. */
+  /** When a workflow was last started for the run. */
   readonly startedMs: number;
   readonly startSeq: number;
   readonly firstStartedMs?: number;
   readonly firstStartedBy?: string;
   /** A fleet's outcome, which is all that its `end` line says. */
   readonly outcome?: string | undefined;
-  /** The reason of its first `start` line, for what releases before 0.13.0 stored only there. */
+  /**
+   * The reason of the run's first `start` line. Releases before 0.13.0 stored some facts only
+   * there.
+   */
   readonly firstStart: string;
-  /** The digest of the input in that line. */
+  /** The digest of the input in the first `start` line. */
   readonly firstDigest: string;
   /** The machine of a single migration. */
   readonly host?: string | undefined;
-  /** It has an `abandon` line since its last start. */
+  /** The run has an `abandon` line after its last start. */
   readonly isAbandoned: boolean;
-  /** When it reached an outcome other than `abandoned`; null if it has not. */
+  /** When the run reached an outcome other than `abandoned`; null if it has not. */
   readonly endedMs: number | null;
 }
 

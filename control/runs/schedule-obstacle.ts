@@ -1,4 +1,6 @@
-/** Finds what the control store has against a schedule's next run (OPS-13, OPS-21). */
+/**
+ * Finds a freeze or a hold in the control store that blocks a schedule's next run (OPS-13, OPS-21).
+ */
 import type { Hold } from '../../core/decisions/decision.ts';
 import { hasCode } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
@@ -19,7 +21,7 @@ export async function scheduleObstacle(
   { fleet, snapshot }: { readonly fleet: string; readonly snapshot: string },
 ): Promise<ScheduleObstacle | null> {
   const freezes = await freezesOf(store, { snapshot }).catch((error: unknown) => {
-    // The rollout reports a pinned configuration that is missing.
+    // If the pinned configuration is missing, the rollout itself reports the error.
     if (hasCode(error, 'snapshot.unknown')) return [];
     throw error;
   });
@@ -28,7 +30,10 @@ export async function scheduleObstacle(
   return freeze === undefined ? heldRollout(store, fleetWorkflowId(fleet)) : { freeze };
 }
 
-/** A rollout with another id would know nothing of these holds. */
+/**
+ * Finds a hold on the fleet's open rollout. A new rollout would have another id, and so would
+ * ignore that hold.
+ */
 async function heldRollout(store: ControlStore, subject: string): Promise<ScheduleObstacle | null> {
   const { past } = await recallRun(store, { subject });
   if (past === null || past.endedMs !== null || past.isAbandoned) return null;

@@ -1,7 +1,7 @@
 /**
- * Reads and writes the store's copy of a run's decisions (OPS-16, OPS-20). The decisions of
- * earlier releases move into their table with the first write for their fleet or cluster. Until
- * then they are read where they are, because a command that only reads converts nothing (OPS-23).
+ * Reads and writes the store's copy of a run's decisions (OPS-16, OPS-20). The decisions of earlier
+ * releases move into their table with the first write for their fleet or cluster. Until then they
+ * are read from their old location, because a read-only command converts nothing (OPS-23).
  */
 import type { Decision, Hold } from '../../core/decisions/decision.ts';
 import { holdsOf, isAbove, merged, standingFor, type Ledger } from '../../core/decisions/ledger.ts';
@@ -19,12 +19,14 @@ export interface KeepAnswer {
   readonly hold: Hold | null;
 }
 
-/** What a workflow stores whenever its run has changed. */
+/** The data that a workflow stores whenever its run has changed. */
 export interface RunWrite extends KeptVersion {
   readonly decisions: Ledger;
 }
 
-/** The fleet or cluster together with which a run's earlier decisions are converted. */
+/**
+ * Returns the run's fleet or cluster, which is the unit in which earlier decisions are converted.
+ */
 function unitOf(subject: string): string {
   return subject.startsWith('replica/') ? clusterWorkflowId(subject.split('/')[1] ?? '') : subject;
 }
@@ -40,7 +42,7 @@ export async function readDecisions(
 ): Promise<Decision[]> {
   const units = [...new Set(subjects.map(unitOf))];
   const copies = [];
-  // The table is read last, so that a conversion in between hides nothing.
+  // The table is read last, so that a concurrent conversion hides no decision.
   for (const unit of await store.decisions.unconverted(units)) {
     const earlier = await earlierDecisions(store, unit);
     copies.push(earlier.flatMap((one) => (one.runId === runId ? one.decision : [])));
@@ -55,7 +57,10 @@ export async function readDecisions(
   return merged(all.filter(isWanted));
 }
 
-/** Call this before anything of the run is written that an earlier release would have read. */
+/**
+ * Moves the decisions of earlier releases into their table. Call this function before writing any
+ * of the run's data that an earlier release would have read.
+ */
 export async function convertDecisions(store: ControlStore, subject: string): Promise<void> {
   for (const converts of await store.decisions.unconverted([unitOf(subject)]))
     await store.decisions.add(await earlierDecisions(store, converts), { converts });
