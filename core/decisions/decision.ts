@@ -1,7 +1,7 @@
 /**
- * The one record of what a person has decided about a run (OPS-16). A record never changes. A
- * request that ends a decision adds a record that names it, and ledger.ts says which ones stand.
- * Pure.
+ * The record of a person's decision about a run (OPS-16). A record never changes. A request that
+ * ends a decision adds a second record that names the first, and ledger.ts works out which
+ * decisions stand. Pure.
  */
 
 export const holdKinds = ['paused', 'stopped'] as const;
@@ -11,7 +11,10 @@ export const standingKinds = [...holdKinds, 'abandoned', 'rolled-back', 'skipped
 
 export type StandingKind = (typeof standingKinds)[number];
 
-/** A `lifted` record only ends others, and the pass of a gate lasts as long as its run. */
+/**
+ * A `lifted` record only ends other records. A `passed` record, for a gate, lasts as long as its
+ * run.
+ */
 export const decisionKinds = [...standingKinds, 'lifted', 'passed'] as const;
 
 export type DecisionKind = (typeof decisionKinds)[number];
@@ -20,7 +23,7 @@ export interface Authored {
   readonly by: string;
   /** Empty if none was given. */
   readonly reason: string;
-  /** Only for display, because clocks differ. Absent if a release before 0.13.0 has stored it. */
+  /** Only for display, because clocks differ. Absent in data from releases before 0.13.0. */
   readonly atMs?: number;
 }
 
@@ -33,15 +36,15 @@ export interface Recorded<Kind extends DecisionKind> extends Authored {
   readonly kind: Kind;
   /** The workflow id of the run that the decision is about. */
   readonly subject: string;
-  /** It was read from a copy without ids, so the original replaces it. */
+  /** The record was read from a copy without ids, so the original record replaces it. */
   readonly isProvisional?: true;
 }
 
-/** The fields of the kinds that do not stand. */
+/** The fields of `lifted` and `passed` records. */
 interface Details {
-  /** The ids of the decisions that this one ends, for its subject and the parts of that. */
+  /** The ids of the decisions that this record ends, for its subject and the subject's parts. */
   readonly ends?: readonly string[];
-  /** The gate that it passes (ROLL-10). */
+  /** The gate that the run may pass (ROLL-10). */
   readonly gate?: string;
 }
 
@@ -63,7 +66,10 @@ export const unknownAuthor: Authored = { by: 'an operator', reason: '' };
 /** The reason of a skipped part. The record of the skip has the person and their reason. */
 export const namelessSkipText = 'an operator skipped it';
 
-/** Bounds what runs send each other. The audit log has every request in full. */
+/**
+ * Limits the length of an author and a reason, which runs send to each other. The audit log has
+ * every request in full.
+ */
 const mostLetters = 500;
 
 export function authored(given: Pick<DecisionRequest, 'by' | 'reason'>, atMs: number): Authored {
@@ -71,7 +77,10 @@ export function authored(given: Pick<DecisionRequest, 'by' | 'reason'>, atMs: nu
   return { by: cut(given.by), reason: cut(given.reason ?? ''), atMs };
 }
 
-/** The id derives from the request, so every route and every retry of it yields one decision. */
+/**
+ * Creates a decision. Its id is derived from the request, so the request yields the same decision
+ * over every route and in every retry.
+ */
 export function decisionOf<Kind extends DecisionKind>(
   kind: Kind,
   subject: string,
@@ -101,7 +110,9 @@ export function earlierDecision<Kind extends DecisionKind>(
   return { id, kind, subject, by, reason, ...(atMs !== undefined && { atMs }) };
 }
 
-/** The abandon of a run whose workflow has ended so, while no copy says by whom. */
+/**
+ * Creates the abandon for a run whose workflow ended as abandoned, if no ledger names the author.
+ */
 export function unknownAbandon(subject: string): Decision<'abandoned'> {
   return earlierDecision('abandoned', subject, unknownAuthor);
 }
@@ -118,7 +129,7 @@ export function holdOf(hold: PlainHold, run: string): Hold {
 
 /**
  * Whether the record only says that its rollout is held. Before 0.17.0, a rollout passed its pause
- * on under its own name. That rollout ends such a record when it sends the originals.
+ * on under its own name. The rollout ends such a placeholder when it sends the original holds.
  */
 export function isPlaceholder({ by, subject }: Decision): boolean {
   return by === subject;
@@ -128,7 +139,7 @@ function isRollout(by: string): boolean {
   return by.startsWith('fleet/') || by.startsWith('cluster/');
 }
 
-/** Whether neither a policy nor a rollout has made the request. */
+/** Whether a person made the request, and not a policy or a rollout. */
 export function isByPerson({ by }: Pick<Authored, 'by'>): boolean {
   return by !== 'quorumshift' && !isRollout(by);
 }
@@ -143,7 +154,7 @@ export function idsOf(decisions: readonly Pick<Decision, 'id'>[]): string[] {
   return decisions.map(({ id }) => id);
 }
 
-/** The 32-bit FNV-1a. */
+/** The 32-bit FNV-1a hash, in hexadecimal. */
 function shortHash(content: readonly unknown[]): string {
   let hash = 0x81_1c_9d_c5;
   for (const letter of JSON.stringify(content))
@@ -168,7 +179,9 @@ export function authoredText({ by, reason }: Authored, did: string): string {
   return `${personOf(by)} ${did}${reason === '' ? '' : `: ${reason}`}`;
 }
 
-/** The name without how the API has authenticated it, which JSON and the audit log keep. */
+/**
+ * Strips the API's authentication method from a name. JSON and the audit log keep the full name.
+ */
 export function personOf(by: string): string {
   return by.replace(/ \((?:token [\w-]+|signed in by the proxy)\)$/, '');
 }

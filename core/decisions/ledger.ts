@@ -7,7 +7,7 @@ import { isHold, type Decision, type Hold, type StandingKind } from './decision.
 
 export type Ledger = readonly Decision[];
 
-/** Whether the second of two runs of one rollout is a part of the first. */
+/** Whether `part` is a part of `parent`. Both runs must belong to the same rollout. */
 export function isAbove(parent: string, part: string): boolean {
   if (parent.startsWith('fleet/')) return part !== parent;
   return parent.startsWith('cluster/') && part.startsWith(`replica/${parent.slice(8)}/`);
@@ -18,8 +18,8 @@ function reaches({ subject }: Decision, run: string): boolean {
 }
 
 /**
- * The union of the copies, oldest first. It omits a decision that has ended, but keeps the record
- * that has ended it, so that a late copy does not revive the decision.
+ * The union of the copies, oldest first. The result omits an ended decision but keeps the record
+ * that ended it, so that a late copy does not revive the decision.
  */
 export function merged(...copies: readonly (Ledger | undefined)[]): Decision[] {
   const all = copies.flatMap((copy) => copy ?? []).toSorted(inOrder);
@@ -33,7 +33,10 @@ export function merged(...copies: readonly (Ledger | undefined)[]): Decision[] {
   );
 }
 
-/** Two copies of a record may differ in time or author, and every ledger must choose the same. */
+/**
+ * Orders records. Two copies of a record may differ in time or author, and every ledger must choose
+ * the same copy.
+ */
 function inOrder(a: Decision, b: Decision): number {
   return (
     (a.atMs ?? 0) - (b.atMs ?? 0) ||
@@ -69,7 +72,7 @@ export function lackedBy(copy: Ledger, ledger: Ledger): Decision[] {
   return merged(copy, ledger).filter(({ id }) => !known.has(id));
 }
 
-/** The decisions that stand about the run, its parents and its parts. */
+/** The standing decisions about the run, its parents and its parts. */
 export function standingFor(ledger: Ledger, run: string): Decision<StandingKind>[] {
   const enders = ledger.filter(({ ends }) => ends !== undefined);
   return ledger.filter((one): one is Decision<StandingKind> => {
@@ -91,7 +94,10 @@ export function standingOf<Kind extends StandingKind>(
   );
 }
 
-/** The pauses and stops of the run and its parents. A stop comes first, and then the newest. */
+/**
+ * The pauses and stops of the run and its parents. Stops come first, then the run's own pauses,
+ * then its parents' pauses. Within each group, the newest comes first.
+ */
 export function holdsOf(ledger: Ledger, run: string): Hold[] {
   const rank = ({ kind, subject }: Hold): number =>
     kind === 'stopped' ? 0 : subject === run ? 1 : 2;
