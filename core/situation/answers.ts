@@ -23,24 +23,32 @@ export type Cause = (typeof interruptionCauses)[number];
 export interface Account {
   /** The workflow's id. */
   readonly subject: string;
-  /** The rollout that it reports to. */
+  /** The rollout that the run reports to. */
   readonly parent?: string;
-  /** The holds that delay it, also those of its parents. Absent if it does not know them yet. */
+  /**
+   * The holds that delay the run, including those of its parents. Absent if the workflow does not
+   * know them yet.
+   */
   readonly holds?: readonly Hold[];
   readonly abandon?: Abandon | undefined;
   /** The rollbacks and skips of the run and its parts that people have requested. */
   readonly decided?: readonly Decision<StandingKind>[];
-  /** The id of a person's rollback that has ended it. Its parent takes the resume for that. */
+  /**
+   * The id of the person's rollback that ended the run. Only a resume of the parent can undo that
+   * rollback.
+   */
   readonly staysBack?: string;
-  /** Its parent tries it again only at an operator's request. */
+  /** The run has failed, and its parent retries it only at an operator's request. */
   readonly hasFailed?: true;
-  /** When the first of its workflows began. */
+  /** When the run's first workflow began. */
   readonly startedMs?: number;
   /** The migration has stopped its node, which does not serve again yet. */
   readonly isDown?: boolean;
   /** The machine to ask about the node, which somebody may have started or stopped since. */
   readonly ask?: string;
-  /** Whether a failed start is repeated automatically, or no longer (AVAIL-3). */
+  /**
+   * Whether a failed start of the node is still repeated automatically, or was given up (AVAIL-3).
+   */
   readonly start?: 'repeated' | 'given-up';
 }
 
@@ -49,13 +57,15 @@ export interface RunAnswers {
   readonly subject: string;
   /** Temporal's description of the run's last workflow; null if it has none. */
   readonly workflow?: DescribedWorkflow | null | undefined;
-  /** The account of its running workflow. */
+  /** The account from the run's own workflow, if that workflow is running. */
   readonly own?: Account | undefined;
-  /** The account that its parent has received last. */
+  /** The last account that the run's parent has received. */
   readonly reported?: Account | undefined;
   /** Null if the store does not know the run. */
   readonly stored?: StoredFacts | null | 'silent' | undefined;
-  /** The store's ledger for it, which may have records about its parents and parts too. */
+  /**
+   * The store's ledger for the run, which may also have records about the run's parents and parts.
+   */
   readonly kept?: Ledger | undefined;
   /** For a migration, the facts from the record on its machine. */
   readonly record?: RecordedFacts | 'silent' | undefined;
@@ -63,10 +73,13 @@ export interface RunAnswers {
 
 export interface DescribedWorkflow {
   readonly run: RunState;
-  /** Null unless it has completed. */
+  /** Null unless the workflow has completed. */
   readonly outcome: string | null;
   readonly startedMs: number;
-  /** From its history, where the sender has named itself. Nobody has verified that name. */
+  /**
+   * Who terminated the workflow, from its history. The sender chose the name, and nobody has
+   * verified it.
+   */
   readonly termination?: Authored | undefined;
 }
 
@@ -74,20 +87,22 @@ export interface StoredFacts extends Pick<Account, 'abandon'> {
   /** The last start of a workflow for the run. */
   readonly startedMs: number;
   readonly firstStartedMs?: number;
-  /** When it reached an outcome other than `abandoned`; null if it has not. */
+  /** When the run reached an outcome other than `abandoned`; null if it has not. */
   readonly endedMs: number | null;
-  /** The store was restored since that start, so it may have lost decisions. */
+  /** The store was restored after the last start, so it may have lost decisions. */
   readonly isRestored?: boolean;
 }
 
 export interface RecordedFacts extends Pick<Account, 'holds' | 'isDown' | 'startedMs'> {
   /** `unbegun`: the migration has not taken its replica. */
   readonly migration: 'unbegun' | 'in-transition' | 'open' | 'ended';
-  /** Its stopped node starts again, unless the run continues first (AVAIL-6). */
+  /** The stopped node will be started again, unless the run continues first (AVAIL-6). */
   readonly awaitsRescue?: true;
-  /** Its node does not answer. An interrupted step may have stopped it without recording that. */
+  /**
+   * The node does not answer. An interrupted step may have stopped it without recording the stop.
+   */
   readonly isSilent?: true;
-  /** Its last probe has found no sign of the node, running or not (SITE-18). */
+  /** The last probe could not tell whether the node is running (SITE-18). */
   readonly isUnseen?: true;
   readonly notes?: MachineNotes;
 }
@@ -113,8 +128,7 @@ export function isRunning({ workflow, reported }: RunAnswers): boolean {
 export function abandonOf(run: RunAnswers): Abandon | undefined {
   const { workflow, own, reported } = run;
   const found = own?.abandon ?? answered(run.stored)?.abandon ?? reported?.abandon;
-  // An abandon from before the workflow's start was undone by it. A later one is still being
-  // recorded.
+  // The workflow's start undid any earlier abandon. A later abandon is still being recorded.
   if (workflow?.run === 'running')
     return (found?.atMs ?? 0) >= workflow.startedMs ? found : undefined;
   if (!isUnfinished(run)) return undefined;
@@ -144,8 +158,8 @@ function isUnfinished(run: RunAnswers): boolean {
 }
 
 /**
- * Whether an interrupted rollout has left its part to continue alone. A member in transition could
- * then wait for its rollout while its node is down (AVAIL-5).
+ * Whether an interrupted rollout has left its part to continue alone. A member in transition is
+ * never left, because it could then wait for its rollout while its node is down (AVAIL-5).
  */
 export function isLeftBy(parent: Cause | null, { record }: RunAnswers): boolean {
   return parent === 'abandoned' && answered(record)?.migration !== 'in-transition';

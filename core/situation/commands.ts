@@ -5,9 +5,9 @@
  * resume continues the run, and lifts only its caller's own pause of it.
  */
 export interface ResumeForm {
-  /** Only continues an interrupted run. A running one stays as it is. */
+  /** Only continues an interrupted run, and does not change a running run. */
   readonly ifInterrupted?: boolean;
-  /** Lifts only the holds with these ids, and is refused if another one stands. */
+  /** Lifts only the holds with these ids. The resume is refused if any other hold stands. */
   readonly lift?: readonly string[];
 }
 
@@ -16,7 +16,7 @@ export function formOf({ ifInterrupted, lift }: ResumeForm = {}): ResumeForm & {
   return { ...(ifInterrupted && { ifInterrupted }), ...(lift && { lift: [...lift] }) };
 }
 
-/** `kv/n1`, `cluster kv` or `fleet prod`. */
+/** Names a run in a message, as `kv/n1`, `cluster kv` or `fleet prod`. */
 export function subjectText(workflowId: string): string {
   return workflowId.startsWith('replica/')
     ? workflowId.slice('replica/'.length)
@@ -34,8 +34,8 @@ export function resumeCommand(
 }
 
 /**
- * The command for a request that ends a wait. Its resume retries what failed and lifts no hold,
- * because somebody may pause the run between the advice and the command.
+ * The command for a request that ends a wait. If the request is a resume, the command retries what
+ * failed and lifts no hold, because somebody may pause the run between the advice and the command.
  */
 export function answerCommand(workflowId: string, request: string): string {
   const [kind, ...names] = workflowId.split('/');

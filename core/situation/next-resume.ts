@@ -1,6 +1,6 @@
 /**
- * Chooses the resume that a run needs, and the role for it. Each function is one case of
- * docs/operate/resume.md. Pure.
+ * Chooses the resume that a run needs, and the role that this resume requires. Each function is one
+ * case of docs/operate/resume.md. Pure.
  */
 import { idsOf } from '../decisions/decision.ts';
 import { answered } from './answers.ts';
@@ -10,7 +10,7 @@ import type { Run } from './run-tree.ts';
 export interface NextResume extends ResumeForm {
   readonly subject: string;
   readonly command: string;
-  /** Why it needs the role `approve`; null if `operate` is enough (AUTH-1). */
+  /** Why the resume needs the role `approve`; null if `operate` is enough (AUTH-1). */
   readonly approval: string | null;
 }
 
@@ -55,7 +55,7 @@ function toContinue(run: Run): Resume | null {
   return outermost.answers.reported?.hasFailed === true ? continueIt : null;
 }
 
-/** A request takes this many ids. */
+/** The most ids that one request accepts. */
 const mostIds = 20;
 
 /** A resume names every abandon that it undoes: that of the run, and those of its parts. */
@@ -73,13 +73,13 @@ function toContinueParent({ isRunning, steeredBy: parent }: Run): Resume | null 
   return toContinue(parent);
 }
 
-/** The run for which a workflow is started when this one continues. */
+/** The run whose workflow must be started in order to continue `run`. */
 function outermostInterrupted(run: Run): Run {
   const parent = run.steeredBy;
   return run.isRunning || parent === null || parent.isRunning ? run : outermostInterrupted(parent);
 }
 
-/** A pause or a stop is lifted where it was requested, and the outermost one first. */
+/** A pause or a stop is lifted on the run for which it was requested, the outermost run first. */
 function toLift(run: Run): Resume | null {
   const target = outermostHeld(run);
   if (target === null) return null;
@@ -108,7 +108,7 @@ function staysBack({ answers }: Run): string | undefined {
   return answers.reported?.staysBack;
 }
 
-/** A member's migration has ended with its rollback, so its cluster takes the request. */
+/** A rolled-back member's migration has ended, so the resume is sent to the member's cluster. */
 function toUndoRollback([member]: readonly Run[]): Resume | null {
   const [cluster, id] = [member?.parents.at(-1), member && staysBack(member)];
   if (id === undefined || cluster?.subject.startsWith('cluster/') !== true) return null;
@@ -128,13 +128,19 @@ function hasFailedSibling({ subject, steeredBy: cluster }: Run): boolean {
   );
 }
 
-/** Whether a part has failed that is neither held, nor above or below a part that is. */
+/**
+ * Whether some part has failed that is not in `held`, and is neither above nor below a run in
+ * `held`.
+ */
 function hasFailureBesides(run: Run, held: readonly Run[]): boolean {
   const affected = new Set(held.flatMap((part) => [...part.parents, part, ...part.parts]));
   return run.parts.some((part) => part.answers.reported?.hasFailed === true && !affected.has(part));
 }
 
-/** A run that continues starts its abandoned parts again, which needs the role `approve`. */
+/**
+ * Says why a resume needs the role `approve`, or returns null. Continuing a run also restarts its
+ * abandoned parts, which needs that role.
+ */
 export function whyApproval(run: Run): string | null {
   const outermost = outermostInterrupted(run);
   if (outermost.abandon !== null || run.abandon !== null) return 'it was abandoned';

@@ -4,7 +4,7 @@ import { noteTexts } from '../migration/machine-notes.ts';
 import { resumeCommand, subjectText } from './commands.ts';
 import type { Resumed, Situation, StandingHold } from './situation.ts';
 
-/** @param name of the run; null if the sentence before it is about no other one */
+/** @param name the run's name; null if the previous sentence mentions no other run */
 function causeText({ cause, termination }: Situation['runs'][number], name: string | null): string {
   const workflow = name === null ? 'its workflow' : `the workflow of ${name}`;
   if (cause === 'abandoned') return `${name ?? 'it'} was abandoned`;
@@ -114,7 +114,7 @@ export function resumedTexts(resumed: Resumed, head: string): string[] {
   const { did, lifted, holds, undone = [], decided = [] } = resumed;
   const undoable = decided.filter(({ command }) => command !== undefined);
   const commands = [...liftCommands(holds), ...undoable.map(({ command }) => command)];
-  // A part of a held rollout stays interrupted until that hold is lifted.
+  // A part of a held rollout stays interrupted until the rollout's hold is lifted.
   const nothing = `changed nothing${holds.length === 0 ? ', because that was done already' : ''}`;
   return [
     did === 'nothing' ? nothing : head,

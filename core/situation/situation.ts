@@ -1,6 +1,6 @@
 /**
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
- * to `resume`, the API's check of the role and the notifications take it from here. Pure.
+ * to `resume`, the API's check of the role and the notifications all use this situation. Pure.
  */
 import { isHold, type Authored, type Decision, type StandingKind } from '../decisions/decision.ts';
 import { isAbove, merged, standingFor } from '../decisions/ledger.ts';
@@ -15,23 +15,23 @@ export { isAbove, type NextResume, type StandingHold };
 export interface Answers {
   /** The workflow id of the run that was asked about. */
   readonly subject: string;
-  /** That run, and those of one rollout that are above, below or beside it. */
+  /** The answers about that run, and about its parents, parts and siblings in the same rollout. */
   readonly runs: readonly RunAnswers[];
 }
 
 export interface Decided extends Decision<StandingKind> {
-  /** The resume that undoes it. Absent while none can. */
+  /** The resume that undoes the decision. Absent while no resume can undo it. */
   readonly command?: string;
 }
 
 export interface Situation {
   readonly subject: string;
-  /** The run comes first. Parts that need no mention may be missing. */
+  /** The requested run comes first. Parts with nothing to report may be missing. */
   readonly runs: readonly {
     readonly subject: string;
     readonly state: 'running' | 'ended' | 'interrupted';
     readonly cause: Cause | null;
-    /** Who has terminated its workflow, and why. */
+    /** Who terminated the run's workflow, and why. */
     readonly termination?: Authored;
   }[];
   readonly startedMs: number | null;
@@ -97,12 +97,18 @@ export function situationOf({ subject, runs }: Answers): Situation {
   };
 }
 
-/** The abandons that the next resume names. Empty if it lifts a pause, or undoes none. */
+/**
+ * The abandons that the next resume names. Empty if that resume lifts a pause, or undoes no
+ * abandon.
+ */
 export function abandonsToUndo({ holds, next }: Pick<Situation, 'holds' | 'next'>): StandingHold[] {
   return holds.filter(({ kind, id }) => kind === 'abandoned' && next?.lift?.includes(id));
 }
 
-/** The situation as a running workflow knows it. @param accounts its own first */
+/**
+ * The situation as a running workflow knows it. @param accounts the workflow's own account comes
+ * first
+ */
 export function ownSituation([own = { subject: '' }, ...parts]: readonly Account[]): Situation {
   const { subject } = own;
   const reported = parts.map((one) => ({ subject: one.subject, reported: one }));
@@ -158,8 +164,8 @@ function isDown({ isRunning, answers: { record, own, reported } }: Run): boolean
 }
 
 /**
- * A migration whose agent has not answered, or cannot tell whether the node is down, or a rollout
- * whose members no source has named.
+ * Whether the run is a migration whose agent has not answered or cannot tell if the node is down,
+ * or a rollout whose members are unknown.
  */
 function isUnchecked(run: Run): boolean {
   const { record, stored, own, reported, workflow } = run.answers;
