@@ -41,7 +41,7 @@ interface ReportedMember {
   readonly host: string;
   readonly stage: string;
   readonly reason: string | null;
-  /** Its position among the cutovers. */
+  /** The member's position in the order of the cutovers. */
   readonly movedAs?: number;
   readonly report: {
     readonly outcome?: string | null;
@@ -83,25 +83,28 @@ export interface MemberView extends WithEffect {
   readonly headline: Headline;
   readonly from: string | null;
   readonly to: string | null;
-  /** The storage that it uses now; null if that is unknown. */
+  /** The storage that the member uses now; null if unknown. */
   readonly inUse: string | null;
   readonly phase: Phase | null;
   /** Present in a rollback that copies back, where the phases work on the source. */
   readonly direction?: 'back';
   readonly progress: ProgressView | null;
-  /** A wait that the rollout's own does not explain. */
+  /** The member's wait, unless the rollout's own wait already explains it. */
   readonly waiting: Wait | null;
-  /** Why it failed, was skipped or rolled back. */
+  /** Why the member failed, was skipped or was rolled back. */
   readonly reason: string | null;
   readonly soakEndsMs: number | null;
 }
 
 export interface ClusterView extends RunView {
-  /** Those that are cut over, in that order, then the others that have begun, then the rest. */
+  /**
+   * First the members that are cut over, in the order of their cutovers, then the others that have
+   * begun, then the rest.
+   */
   readonly members: readonly MemberView[];
-  /** Members that run on their targets. */
+  /** The number of members that run on their targets. */
   readonly moved: number;
-  /** When the last member's soak ends; null unless all that remain are soaking. */
+  /** When the last member's soak ends; null unless all remaining members are soaking. */
   readonly soakEndsMs: number | null;
 }
 
@@ -140,7 +143,7 @@ function ownView(report: ClusterReport): ClusterView {
   };
 }
 
-/** The members, with their reports, by the names that a note gives them. */
+/** Pairs each member's report with the name that a note uses for the member. */
 export function namedMembers({ migrations }: ClusterReport, prefix = ''): NamedRun[] {
   return migrations.map((one) => [`${prefix}${one.replica.member}`, one]);
 }
@@ -177,7 +180,9 @@ function downMembers({ migrations, situation }: ClusterReport): string[] {
     .map(({ replica }) => replica.member);
 }
 
-/** Names the members' alarms in the rollout's wait, which would say that all sources are kept. */
+/**
+ * Adds the members' alarms to the rollout's wait, and removes the claim that all sources are kept.
+ */
 function withAlarms(waiting: Wait | null, { migrations }: ClusterReport): Wait | null {
   const alarms = migrations.flatMap(({ replica, status }) =>
     alarmsIn(status?.findings).map(
@@ -189,7 +194,10 @@ function withAlarms(waiting: Wait | null, { migrations }: ClusterReport): Wait |
   return { ...waiting, reason: reason + alarms.join('') };
 }
 
-/** A soak keeps its kind, because it can still be finalized or rolled back. */
+/**
+ * Merges the attention into the wait. A soak keeps its kind of wait, because the rollout can still
+ * be finalized or rolled back.
+ */
 function withAttention(own: Wait, { kind, reason, remedy }: Attention): Wait {
   return { ...own, ...(own.kind === 'member' && { kind }), reason, remedy };
 }
@@ -207,7 +215,7 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
       : withAlarms(namedWait(said, rollout), report);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
-  // A staged rollout has its second step before it.
+  // A staged rollout still has its second step to come.
   const hasNoMore = isThrough && rollout.policy.shape !== 'staged';
   const actions = usefulActions(status.actions, {
     approve: hasNoMore || isBack,
@@ -238,7 +246,7 @@ export function clusterHeadline(stage: string, waiting: Wait | null): Headline {
   return openHeadline(stage, isUndecided && waiting?.kind === 'stopped' ? null : waiting);
 }
 
-/** The rollout says these once for all members. */
+/** The kinds of wait that the rollout shows once for all members. */
 const saidByRollout = ['approval', 'rollout', 'finalize', 'soak'];
 
 function memberView(
@@ -254,7 +262,7 @@ function memberView(
     isActive && migration !== undefined
       ? replicaView({ ...migration, ...(situation && { situation }) })
       : null;
-  // It may have done anything since its last report.
+  // A member whose rollout has closed may have done anything since its last report.
   const isLeft = isActive && stage !== 'failed' && !isOpen(rollout);
   const { phase = null, waiting = null } = own ?? (isActive && !isLeft ? report : null) ?? {};
   const said = isLeft ? headlineOf('independent') : reportedHeadline(reported);
@@ -287,7 +295,8 @@ function storageInUse(
   const { view, input } = migration?.status ?? {};
   if (view?.primary && input) return instanceAt(view.primary.log, [input.source, input.target]);
   if (stage === 'soaking' || stage === 'finalized') return instanceText(target ?? source);
-  // A skipped member may have been on its target already, or may have been given up half way.
+  // A skipped member's storage is unknown. The member may have been on its target already, or may
+  // have been given up halfway.
   return stage === 'pending' || stage === 'rolled-back' ? instanceText(source) : null;
 }
 

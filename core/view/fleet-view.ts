@@ -41,7 +41,7 @@ interface OpenCluster {
   readonly stage: string;
   readonly waiting: Wait | null;
   readonly moved: number;
-  /** The number of its members; 0 if the fleet has no report. */
+  /** The number of the cluster's members; 0 if the fleet has no report. */
   readonly total: number;
   readonly outcome: string | null;
   readonly reason: string | null;
@@ -74,22 +74,25 @@ export interface PinnedCluster {
     readonly host: string;
     readonly source: Places;
   }[];
-  /** How it ended in this rollout; null if it has not. */
+  /** How the cluster ended in this rollout; null if it has not ended. */
   readonly result: (Ended & { readonly reason: string | null }) | null;
 }
 
-/** What the fleet's workflow does not know. Without it, the view has only the open clusters. */
+/**
+ * Details that the fleet's workflow does not know. Without them, the view has only the open
+ * clusters.
+ */
 export interface FleetDetails {
   /** The first clusters of the fleet's order. */
   readonly pinned?: readonly PinnedCluster[];
-  /** The own reports of some open clusters. */
+  /** Reports read directly from some of the open clusters. */
   readonly reports?: readonly (ClusterReport & { readonly cluster: string })[];
 }
 
 export interface FleetClusterView {
   readonly cluster: string;
   readonly headline: Headline;
-  /** Why it waits, failed or ended as it did. */
+  /** Why the cluster waits, has failed, or ended with its outcome. */
   readonly reason: string | null;
   /** How many members are migrated. Null if unknown. */
   readonly moved: { readonly members: number; readonly of: number } | null;
@@ -112,7 +115,7 @@ export interface WaveView {
   readonly last: number;
   readonly headline: Headline;
   readonly isCurrent: boolean;
-  /** Those that are known by name. */
+  /** The wave's clusters whose names are known. */
   readonly clusters: readonly FleetClusterView[];
 }
 
@@ -157,7 +160,8 @@ function ownView(report: ReportedRun<ReportedFleet>, details: FleetDetails): Fle
     waves: wavesOf(status, { ...details, situation: report.situation }, isOpen(report)),
     ...(isOpen(report) &&
       withStuck(withSituation(whileOpen({ ...report, status }, counts, reports), report), parts)),
-    // It waits for the store, without which a cluster carries out no resume, or even refuses it.
+    // The fleet waits for the store. Without the store, a cluster does not carry out a resume, and
+    // may even refuse it.
     ...(status.waiting?.kind === 'host-unreachable' && { next: null }),
   };
 }
@@ -171,7 +175,8 @@ function whileOpen(
   const { fleet, clusters, policy } = status;
   const stage = stageOf(status, pending);
   const own = heldWait(waitOf(status), fleetWorkflowId(fleet), report);
-  // A stop hides the stage, but a fleet offers the rollback until it has accepted one.
+  // A stop hides the stage. A fleet offers `rollback` until it has accepted a rollback, so the
+  // missing action shows that it is rolling back.
   const isBack =
     stage === 'rolling-back' || (stage === 'stopped' && !status.actions.includes('rollback'));
   const waiting =
@@ -215,7 +220,7 @@ function holdsOf(cluster: string, { holds, subject: fleet }: Situation): Standin
   );
 }
 
-/** Whether nobody holds it any more, although its last report says that it is paused. */
+/** Whether the cluster is no longer held, although its last report says that it is paused. */
 function isBeingResumed({ cluster, attention }: OpenCluster, situation?: Situation): boolean {
   if (situation === undefined || situation.machines !== undefined) return false;
   return attention?.kind === 'paused' && holdsOf(cluster, situation).length === 0;
@@ -260,7 +265,10 @@ function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
   return areFinal && pending === 0 ? stage : 'running';
 }
 
-/** Whether it has failed, cannot begin, was deleted, or waits for a slot or another rollout. */
+/**
+ * Whether the cluster has failed, cannot begin, was deleted, or waits for a slot or another
+ * rollout.
+ */
 function isStill({ stage, waiting, isBlocked, departed, total }: OpenCluster): boolean {
   if ((isBlocked === true || departed?.length === total) && stage !== 'ended') return true;
   return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');
@@ -275,7 +283,7 @@ function wavesOf(status: ReportedFleet, details: Known, isRunning: boolean): Wav
   const open = new Map(status.clusters.map((one) => [one.cluster, one]));
   const names = new Set(pinned.map(({ cluster }) => cluster));
   const { moving, soaking, failed } = status.counts;
-  // A status names only the first of very many open clusters.
+  // If very many clusters are open, a status names only the first ones.
   const areAllNamed = open.size >= moving + soaking + failed;
   return status.waves.map(({ name, upTo, counts }, number) => {
     const from = status.waves[number - 1]?.upTo ?? 0;
@@ -315,7 +323,7 @@ function openCluster(
   const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
   const subject = clusterWorkflowId(cluster);
   const isInterrupted = situation?.runs.some((one) => one.subject === subject && one.cause);
-  // It may have done anything since its last report.
+  // The cluster may have done anything since its last report.
   if ((!isRunning || isInterrupted) && outcome === null && stage !== 'failed') {
     const members = declared.map(({ member, host }) => ({ member, host, headline: null }));
     const headline = headlineOf(isInterrupted ? 'interrupted' : 'independent');
@@ -342,7 +350,10 @@ function openCluster(
   };
 }
 
-/** Whether all its members soak and nothing else is known of any, so that none has to be asked. */
+/**
+ * Whether all of the cluster's members are soaking with nothing else to report, so that no member
+ * has to be queried.
+ */
 export function soaksAsWhole(cluster: OpenCluster): boolean {
   const { stage, moved, total, paused, attention, waiting } = cluster;
   const isCalm = paused !== true && attention === undefined;

@@ -27,7 +27,10 @@ export function countsText({ passes, fails, unknowns }: GateRecord): string {
   return `${passes} passed, ${fails} failed, ${unknowns} unknown`;
 }
 
-/** Gates may make a soak longer than its probes do. Null while a gate keeps it standing still. */
+/**
+ * Returns the end of the soak, which gates may postpone beyond the end of the probes. Null while
+ * the run waits for a gate.
+ */
 export function withGatedEnd(
   endsMs: number | null,
   { gates, waiting }: WithGates & { readonly waiting: { kind: string; endsMs?: number } | null },

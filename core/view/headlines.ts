@@ -11,7 +11,7 @@ export const tones = [
   'waits',
 ] as const;
 
-/** What kind of state it is. It selects a colour or a symbol. */
+/** The kind of a state, which selects a colour or a symbol. */
 export type Tone = (typeof tones)[number];
 
 export interface Headline {
@@ -52,9 +52,10 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   soaking: ['soaking', 'Soaking'],
   finalizing: ['moving', 'Finalizing'],
   'rolling-back': ['back', 'Rolling back'],
-  // Without the wait of that name, the failed clusters are being retried.
+  // If the fleet has this stage but not the wait `budget`, its failed clusters are being retried.
   'budget-spent': ['moving', 'In progress'],
-  // A list's state of a fleet whose own wait, if any, needs nobody.
+  // In a list, the state of a fleet in which a cluster needs a person, but the fleet's own wait
+  // does not.
   attention: ['failed', 'A cluster needs attention'],
   'member-rolled-back': ['asks', 'A member was rolled back'],
   stopped: ['held', 'Stopped'],
@@ -83,7 +84,10 @@ export function headlineOf(state: string): Headline {
   return { state, text, tone };
 }
 
-/** A run as lists know it, without a query. `state` comes from a search attribute, which lags. */
+/**
+ * The headline of a run in a list, which needs no query. `state` comes from a search attribute,
+ * which lags.
+ */
 export function listedHeadline(listed: {
   readonly run: string;
   readonly outcome?: string | null;

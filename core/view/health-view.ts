@@ -1,15 +1,17 @@
 /** The order and the words of the fleet's table, for every interface. */
 import { hadNothingToDo, type Ended } from './report-view.ts';
 
-/** The key of the problem of a cluster whose run waits for an operator. */
+/** The problem key for a cluster whose run has failed and waits for an operator. */
 const failedKey = '/failed';
 
-/** The same if nothing has failed. The run has notified of its wait itself. */
+/**
+ * The problem key for a run that waits without a failure. The run has sent its own notification.
+ */
 export const waitingKey = '/waiting';
 
 /**
- * Describes a run that needs a person as a problem of its cluster.
- * @param schedules those whose next run it blocks
+ * Describes a run that needs a person as a problem of its cluster. @param schedules the schedules
+ * whose next run is blocked
  */
 export function failedProblem(
   {
@@ -31,8 +33,8 @@ export function hasFailedRun({ problems }: { readonly problems: readonly unknown
 }
 
 /**
- * Returns the suffix that marks the next run as blocked, frozen or at risk, or an empty text. It
- * follows the time of that run.
+ * Returns the suffix that marks the next run as blocked, frozen or at risk, or an empty text. The
+ * suffix is printed after the time of that run.
  */
 export function riskText(row: {
   readonly problems: readonly unknown[];
@@ -43,7 +45,7 @@ export function riskText(row: {
   return row.problems.length > 0 ? ', at risk' : '';
 }
 
-/** When the sizes were measured, if an earlier check did that; else null. */
+/** When the sizes were measured, if that was before the latest check; else null. */
 export function earlierUsageMs(row: {
   readonly checkedMs: number | null;
   readonly usage: { readonly atMs: number } | null;
@@ -70,7 +72,10 @@ export function outcomeText(ended: Ended): string {
   return { finalized: 'succeeded', partly: 'partly done' }[outcome] ?? outcome.replace('-', ' ');
 }
 
-/** A problem that an earlier check has found says so, because its cause may be gone. */
+/**
+ * Adds the problem's age to its text if an earlier check found the problem, because the cause may
+ * be gone.
+ */
 export function problemText(
   { text, atMs }: { readonly text: string; readonly atMs?: number },
   nowMs: number,

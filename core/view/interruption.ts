@@ -17,7 +17,7 @@ export interface Interruption {
   readonly next: string;
 }
 
-/** Whether Temporal's own report leaves that open. */
+/** Whether the run may be interrupted, judging only by Temporal's description of its workflow. */
 export function mayBeInterrupted({
   run,
   outcome,

@@ -1,9 +1,11 @@
-/** What a new inventory takes away, which a request must name (OPS-26). Pure. */
+/**
+ * The clusters that a new inventory removes or unfreezes, which a request must name (OPS-26). Pure.
+ */
 
 /** Names of clusters. `*` stands for any. */
 export interface Losses {
   readonly remove: readonly string[];
-  /** They leave a standing or coming freeze. */
+  /** The clusters that leave a current or future freeze. */
   readonly unfreeze: readonly string[];
 }
 
@@ -27,7 +29,7 @@ export function unnamedLosses({ difference, unfrozen = [] }: Change, named: Loss
 /** With more names, the options would not fit into a URL. */
 const mostNames = 30;
 
-/** Such as `--remove a,b --unfreeze a`. Empty if there are none. */
+/** Such as `--remove a,b --unfreeze a`. Empty if there are no losses. */
 export function lossOptions(losses: Losses): string {
   return (['remove', 'unfreeze'] as const)
     .filter((option) => losses[option].length > 0)

@@ -1,13 +1,13 @@
-/** What has become of a request whose answer left its effect open, by the run's state. Pure. */
+/** Works out from the run's state whether a queued or timed-out request has taken effect. Pure. */
 import { idsOf } from '../decisions/decision.ts';
 import type { ResumeForm } from '../situation/commands.ts';
 import type { Situation } from '../situation/situation.ts';
 
 export interface KnownRun {
-  /** What the status allows now. */
+  /** The actions that the status allows now. */
   readonly allowed: readonly string[];
   readonly situation?: Situation | undefined;
-  /** Absent while it is interrupted or does not answer, and while its state is unknown. */
+  /** Absent while the run is interrupted or does not answer, and while its state is unknown. */
   readonly workflow?: 'answers' | 'ended';
 }
 
@@ -15,12 +15,14 @@ function decisionsIn({ situation }: KnownRun): { id: string; kind: string; reaso
   return [...(situation?.holds ?? []), ...(situation?.decided ?? [])];
 }
 
-/** `unconfirmed`: its workflow has it, but the machine of a stopped node may not. */
+/**
+ * `unconfirmed` means that the workflow has the hold, but the machine of a stopped node may not.
+ */
 type QueuedState = 'queued' | 'unconfirmed' | 'settled';
 
 /**
- * The state of a pause or a stop that the control store has queued (OPS-20).
- * @param hold.wasSeen an earlier state has shown it, so it was lifted if this one does not
+ * The state of a pause or a stop that the control store has queued (OPS-20). @param hold.wasSeen an
+ * earlier state showed the hold, so its absence now means that it was lifted
  */
 export function queuedState(
   hold: { readonly id: string; readonly isOnMachines: boolean; readonly wasSeen: boolean },
@@ -49,7 +51,7 @@ const decisionKinds: Readonly<Record<string, string>> = {
 export interface SentRequest {
   readonly action: string;
   readonly reason: string;
-  /** Of a resume. */
+  /** The form of the request, if it is a resume. */
   readonly form?: ResumeForm | undefined;
 }
 

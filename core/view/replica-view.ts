@@ -131,7 +131,7 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
   const stage = stageOf(status);
   const waiting = namedWait(ownWait(report, status), replica);
   const isDecided = stage === 'rolling-back' || stage === 'finalizing';
-  // Nothing interrupts the last step, but it may have failed or been paused before it began.
+  // Nothing interrupts the last step, unless the migration failed or was paused before that step.
   const isEnding = status.phase === 'finalize' && status.waiting === null;
   const actions = usefulActions(status.actions, {
     pause: isEnding,
@@ -193,7 +193,7 @@ function ownWait(report: ReplicaReport, status: ReplicaStatus): Wait | null {
     return actions.includes('approve')
       ? { ...waiting, remedy: 'approve it, or roll back' }
       : waiting;
-  // It offers these once a report has not reached its rollout.
+  // A member offers these actions once one of its reports has failed to reach its rollout.
   const isAlone = actions.includes('approve') || actions.includes('resume');
   const rollout = report.situation?.runs.find(({ subject }) => subject === coordinator);
   if (!isAlone && rollout?.state !== 'interrupted') {
@@ -221,7 +221,7 @@ function nextCommand(
   { waiting, actions }: Pick<RunView, 'waiting' | 'actions'>,
 ): string | null {
   const kind = waiting?.kind;
-  // Its command works only on the machine, so the wait names it.
+  // A local pause can only be lifted on the machine, so the wait names the command instead.
   if (waiting?.code === pausedLocally) return null;
   if (waiting?.code === 'store.unavailable') return 'quorumshift doctor';
   if (kind === 'host-unreachable') return `quorumshift doctor --host ${input.host}`;

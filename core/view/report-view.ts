@@ -25,7 +25,7 @@ const noWritesTexts: Readonly<Record<NoWrites, string>> = {
   election: 'no writes until an election',
 };
 
-/** The cells of a member, in the order of {@link figureNames}. */
+/** The table cells of a member, in the order of {@link figureNames}. */
 export function figureTexts(
   member: Sizes & { readonly downtimeMs: Amount; readonly noWrites?: NoWrites },
 ): string[] {
@@ -45,7 +45,7 @@ export interface Ended {
   readonly totals?: Pick<Totals, 'members' | 'unchanged'>;
 }
 
-/** Such a run's outcome is `finalized` too. */
+/** Whether the run left every member unchanged. The outcome of such a run is also `finalized`. */
 export function hadNothingToDo({ outcome, totals }: Ended): boolean {
   return outcome === 'finalized' && totals !== undefined && totals.unchanged === totals.members;
 }

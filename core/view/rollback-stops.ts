@@ -2,7 +2,10 @@
 import { phases, rollbackStart, type Position } from '../phases.ts';
 import { listText } from '../situation/sentences.ts';
 
-/** Before its cutover, a node is down already or keeps running. A live one is never stopped. */
+/**
+ * Whether a rollback would stop a serving node. Before the cutover, the node either is down already
+ * or keeps running. A live migration never stops its node.
+ */
 export function stopsToRollBack(position: Position): boolean {
   const isServing = ['started', 'settled'].includes(phases[position.phase].node);
   return isServing && rollbackStart(position) === 'rollback-stop';

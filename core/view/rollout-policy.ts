@@ -84,7 +84,7 @@ export function plannedGoal(
 /** The target of a compaction. */
 export const sameStorage = 'the same storage';
 
-/** With its placeholders, such as `{member}`. */
+/** The target as the policy states it, including placeholders such as `{member}`. */
 export function targetText({ target, compact }: ReportedPolicy): string | null {
   if (target === null) return compact === true ? sameStorage : null;
   return typeof target === 'string' ? target : instanceText(target);

@@ -1,4 +1,4 @@
-/** How far a whole run is, as a bar of parts and a few words. */
+/** The progress of a whole run, as a bar of parts and a few words. */
 import { countText } from '../text/amount-text.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { FleetView } from './fleet-view.ts';
@@ -8,12 +8,12 @@ import type { Tally } from './wave-view.ts';
 import { sameStorage } from './rollout-policy.ts';
 
 export interface RunProgress {
-  /** Clusters, members or steps. No count is 0. */
+  /** The bar's parts, which count clusters, members or steps. No count is 0. */
   readonly parts: readonly { readonly tone: Tone; readonly count: number }[];
   readonly text: string;
 }
 
-/** In the order of the bar. */
+/** The tone of each count, in the order of the bar. */
 export const tallyTones: Readonly<Record<keyof Tally, Tone>> = {
   finalized: 'done',
   soaking: 'soaking',
@@ -29,7 +29,7 @@ export function doneText(to: string | null): string {
   return to === sameStorage ? 'compacted' : 'migrated';
 }
 
-/** Null if the workflow did not answer, here and below. */
+/** Like the functions below, returns null if the workflow did not answer. */
 export function fleetProgress({ counts, total, to, effect }: FleetView): RunProgress | null {
   if (counts === null || total === 0) return null;
   const names = Object.keys(tallyTones) as (keyof Tally)[];

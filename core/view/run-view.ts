@@ -1,9 +1,10 @@
 /**
  * The view of a run: what the terminal, the API (`summary`) and the web page say about a migration
- * or a rollout. Each of them only lays it out, so they cannot disagree.
+ * or a rollout. Each interface only lays the view out, so they cannot disagree.
  *
- * A view is a pure function of a report. It holds moments and no "time left", so it changes only
- * when the run does. If a report lacks an optional field, the view says less rather than guessing.
+ * A view is a pure function of a report. The view holds timestamps instead of the time left, so it
+ * changes only when the run does. If a report lacks an optional field, the view says less rather
+ * than guessing.
  */
 import { decisionText, type PlainHold } from '../decisions/decision.ts';
 import type { WithGates } from '../gates/gates.ts';
@@ -53,22 +54,24 @@ export interface Wait {
   readonly remedy: string;
   /** The code of the error that caused the wait. */
   readonly code?: string;
-  /** The request that avoids an offered loss, if a repair and a resume do not. */
+  /**
+   * The request that avoids the offered loss, if a repair followed by a resume would not avoid it.
+   */
   readonly instead?: 'rollback';
   /** The start of the wait. Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
 }
 
-/** What a cluster needs a person for, which its own wait may not show. */
+/** The reason why a cluster needs a person. The cluster's own wait may not show this reason. */
 export interface Attention extends Wait {
-  /** The command to begin with. */
+  /** The first command that the operator should run. */
   readonly next: string;
 }
 
 export interface ReportedStatus extends WithEffect, WithGates {
   readonly waiting: Wait | null;
   readonly paused: boolean;
-  /** The first of its holds. */
+  /** The first of the run's holds. */
   readonly heldBy?: PlainHold | undefined;
   readonly accounts?: readonly Pick<Account, 'subject' | 'holds'>[] | undefined;
   readonly actions: readonly string[];
@@ -96,7 +99,7 @@ export interface RunView extends WithEffect, WithGates {
   readonly waiting: Wait | null;
   /** The requests that would have an effect now, named as in a status. */
   readonly actions: readonly string[];
-  /** The command that lets it continue; null if it needs no operator. */
+  /** The command that lets the run continue; null if the run needs no operator. */
   readonly next: string | null;
   /** The facts of an open run's situation, such as who has paused which part. */
   readonly notes?: readonly string[];
@@ -115,8 +118,8 @@ export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
 }
 
 /**
- * The view of a run that has ended, or of which nothing else is known.
- * @param holds the requests that hold it, which need no answering workflow (OPS-20)
+ * The view of a run that has ended, or of which nothing else is known. @param holds the requests
+ * that hold the run. They work even if no workflow answers (OPS-20)
  */
 export function bareView(
   report: ReportedRun<ReportedStatus>,
@@ -216,8 +219,8 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
 }
 
 /**
- * Begins a wait's reason with the fact that a node is down (AVAIL-5).
- * @param members in a rollout
+ * Begins a wait's reason with the fact that a node is down (AVAIL-5). @param members in a rollout,
+ * the members whose nodes are down
  */
 export function whileDown<Said extends { readonly reason: string }>(
   waiting: Said,
@@ -228,27 +231,27 @@ export function whileDown<Said extends { readonly reason: string }>(
 }
 
 /**
- * Says in the headline and the wait of an open run that its node is stopped.
- * @param hasFailed a stopped member needs an operator, even if its rollout works on another
+ * Says in the headline and the wait of an open run that its node is stopped. @param hasFailed a
+ * stopped member needs an operator, even if its rollout is migrating another member
  */
 export function shownDown(
   { headline, waiting }: Pick<RunView, 'headline' | 'waiting'>,
   members?: readonly string[],
   hasFailed = false,
 ): Pick<RunView, 'headline' | 'waiting'> {
-  // A rollout that waits for its member is at work.
+  // A rollout that only waits for its member is making progress.
   if (waiting === null || (waiting.kind === 'member' && !hasFailed)) return { headline, waiting };
   const text = `The node is down: ${headline.text.toLowerCase()}`;
   return { headline: { ...headline, text }, waiting: whileDown(waiting, members) };
 }
 
-/** The wait of a run that has accepted a rollback, which a pause or a stop holds up. */
+/** The wait of a run whose accepted rollback is delayed by a pause or a stop. */
 export function heldRollback(waiting: Wait): Wait {
   const reason = `${waiting.reason}; the rollback was accepted, but nothing moves until you resume`;
   return { ...waiting, reason, remedy: 'resume, which continues only the rollback' };
 }
 
-/** The wait with its subject's names in the commands of its remedy. */
+/** Fills the run's names into the commands of the wait's remedy. */
 export function namedWait(
   waiting: Wait | null,
   subject: Parameters<typeof withNames>[1],
@@ -257,10 +260,10 @@ export function namedWait(
 }
 
 /**
- * The command for a pending decision, which a plain `resume` would only ask again; null if none.
- * It gives up data only if each copy has writes of its own. A disk or a file may come back, and a
- * resume then loses nothing (CUT-12).
- * @param of whose status shows it. A fleet leaves a reverted machine to its cluster (OPS-10)
+ * The command for a pending choice, which a plain `resume` would only ask for again; null if no
+ * choice is pending. The command gives up data only if each copy has writes of its own. A missing
+ * disk or file may come back, and a resume then loses nothing (CUT-12). @param of the kind of run
+ * whose status shows the command. A fleet leaves a reverted machine to its cluster (OPS-10)
  */
 export function choiceCommand(
   migrations: readonly (ReportedRun<ReportedStatus> & { readonly replica: ReplicaName })[],
@@ -312,14 +315,14 @@ export function soakSetting(soakSeconds: number): Setting {
   return { name: 'soak', value: soakSeconds === 0 ? 'none' : durationText(soakSeconds * 1000) };
 }
 
-/** The space that it has freed, and its downtime; null if neither is known. */
+/** The space that the run has freed, and its downtime; null if neither is known. */
 export function resultText(view: WithEffect): string | null {
   return 'steps' in view ? effectText(view.effect) : totalEffectText(view.effect);
 }
 
 function whileInterrupted(interruption: Interruption, situation: Situation): Partial<RunView> {
   const { cause, down, hold } = interruption;
-  // An abandoned run has that outcome, and keeps it as its state.
+  // An abandoned run shows its outcome, `abandoned`, as its state.
   const headline = headlineOf(cause === 'abandoned' ? cause : 'interrupted');
   const isAbandoned = cause === 'abandoned' || situation.holds[0]?.kind === 'abandoned';
   const text = isAbandoned ? 'Interrupted: abandoned' : headline.text;

@@ -2,8 +2,8 @@
 
 export interface WaitRule {
   /**
-   * When it needs a person. A wait of `if-it-lasts` may pass by itself, and one of `without-fleet`
-   * is ended by the cluster's fleet, as long as that follows the cluster.
+   * When the wait needs a person. An `if-it-lasts` wait may end by itself. A `without-fleet` wait
+   * is ended by the cluster's fleet, as long as the fleet tracks the cluster.
    */
   readonly person: 'at-once' | 'if-it-lasts' | 'without-fleet' | 'never';
   /**
@@ -11,7 +11,7 @@ export interface WaitRule {
    * is not cut over. `skips-untouched` is certain to end only an untouched cluster (ROLL-7).
    */
   readonly deadline: 'ends' | 'skips-untouched' | 'nothing';
-  /** The request that ends it. */
+  /** The request that ends the wait. */
   readonly answer?: 'approve' | 'complete' | 'resume';
   readonly isFailure?: true;
 }
@@ -38,16 +38,21 @@ export const waitRules = {
   soak: { person: 'never', deadline: 'nothing' },
 } as const satisfies Record<string, WaitRule>;
 
-/** A restart, an election or a short outage of an agent takes less. */
+/**
+ * How long an `if-it-lasts` wait may last before it needs a person. A restart, an election or a
+ * short outage of an agent takes less time.
+ */
 export const lastingMs = 5 * 60_000;
 
-/** A kind of a later release needs nobody. */
+/** An unknown kind of wait, from a later release, is assumed to need no person. */
 export function waitRuleOf(kind: string | undefined): WaitRule {
   const known: Readonly<Record<string, WaitRule>> = waitRules;
   return known[kind ?? ''] ?? { person: 'never', deadline: 'nothing' };
 }
 
-/** The command that gives open records their workflows back, from the control machine. */
+/**
+ * The command, run on the control machine, that starts workflows for these members' open records.
+ */
 export function resumeOrphansCommand(
   cluster: string,
   members: readonly { readonly member: string; readonly host: string }[],
