@@ -1,10 +1,10 @@
 /**
- * A migration in place (CUT-15): source and target name the same directory. Both are parked beside
- * it under their own tags, and one fence stands for both.
+ * A migration in place (CUT-15): source and target name the same directory. Both copies are parked
+ * beside that directory under their own tags, and one fence stands for both.
  *
- * The two may have different paths there: `local:///data/a` has three directories below `/data/a`,
- * and `rocksdb:///data/a` is `/data/a` itself. The enclosing directory is then fenced and parked
- * for both, so that a single exchange replaces one layout by the other.
+ * The two copies may have different paths there: `local:///data/a` has three directories below
+ * `/data/a`, and `rocksdb:///data/a` is `/data/a` itself. The enclosing directory is then fenced
+ * and parked for both, so that a single exchange replaces one layout by the other.
  *
  * A copy takes the path only by an exchange with that fence, after the `repoint` hook has named its
  * family.
@@ -15,9 +15,12 @@ import type { Family, InstanceUris } from '../../contracts.ts';
 import { FamilyRegistry } from '../../family-registry.ts';
 
 export interface SharedPaths {
-  /** What is fenced and exchanged. */
+  /** The paths that are fenced and exchanged. */
   readonly paths: readonly string[];
-  /** The side whose directories are inside the one path; null if both have the same paths. */
+  /**
+   * The side whose directories are inside the single shared path; null if both sides have the same
+   * paths.
+   */
   readonly enclosed: InstanceUris | null;
 }
 
@@ -42,19 +45,27 @@ export function directoryOf(families: FamilyRegistry, uris: InstanceUris): strin
   return paths.length === 1 ? (paths[0] ?? null) : parentOf(paths);
 }
 
-/** The unshared directories as the family names them, also if the enclosing one is moved. */
+/**
+ * The instance's unshared directories as the family names them, even if the enclosing directory is
+ * moved.
+ */
 export function innerPaths(families: FamilyRegistry, uris: InstanceUris): string[] {
   const places = families.familyOf(uris).places(uris);
   return places.filter((place) => !place.shared).map((place) => place.path);
 }
 
-/** Null unless there are several paths, all in one directory. */
+/**
+ * The common parent directory of the paths. Null unless there are several paths with one parent.
+ */
 function parentOf(paths: readonly string[]): string | null {
   const [parent = null, ...others] = new Set(paths.map((path) => dirname(path)));
   return paths.length > 1 && others.length === 0 ? parent : null;
 }
 
-/** The same families, for the steps of a migration that moves the enclosing directory. */
+/**
+ * A registry of the same families, whose class marks a migration that moves the enclosing
+ * directory.
+ */
 class EnclosingFamilies extends FamilyRegistry {
   readonly #families: FamilyRegistry;
 
@@ -83,8 +94,8 @@ export function enclosingDirectory(families: FamilyRegistry, uris: InstanceUris)
 }
 
 /**
- * The instance's names in the one directory that is moved for it. Null if several directories are
- * moved, or if its family does not ignore other files there.
+ * The names that belong to the instance inside the directory that is moved. Null if several
+ * directories are moved, or if the family does not ignore other files there.
  */
 export function ownNamesOf(families: FamilyRegistry, uris: InstanceUris): readonly string[] | null {
   if (enclosingDirectory(families, uris) === null) return families.familyOf(uris).ownNames ?? null;

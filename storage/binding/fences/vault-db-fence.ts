@@ -36,7 +36,7 @@ export function vaultDbNames(path: string, migrationId: string): VaultDbNames {
   };
 }
 
-/** Whether a file is there that is neither empty nor a fence. */
+/** Whether the path holds a file that is neither empty nor a fence. */
 export async function holdsData(files: FileLayer, path: string): Promise<boolean> {
   const found = await files.stat(path);
   return found?.kind === 'file' && found.bytes > 0 && (await readFence(files, path)) === null;
@@ -59,7 +59,7 @@ export async function fenceVaultDb(
 }
 
 /**
- * Replaces the fence with one of the two files. Once a file has the path, it stays.
+ * Replaces the fence with the old or the new file. A file that is already at the path stays there.
  * @throws `vault-db.misplaced`
  */
 export async function unfenceVaultDb(
@@ -82,7 +82,10 @@ export async function unfenceVaultDb(
   await files.syncDirectory(dirname(path));
 }
 
-/** Vault would create an empty file, and start on it. @throws `vault-db.misplaced` */
+/**
+ * Checks that the file has data, because Vault would otherwise create an empty file and start on
+ * it. @throws `vault-db.misplaced`
+ */
 export async function requireVaultDb(files: FileLayer, path: string): Promise<void> {
   if (await holdsData(files, path)) return;
   const isEmpty = (await files.stat(path))?.bytes === 0;

@@ -1,7 +1,8 @@
 /**
- * The pause that an operator gives on the machine itself (OPS-19). It has its own file, because
- * every order of a workflow overwrites `control.json`. It is written under the record's lock, under
- * which a step also begins, so no step begins once it is stored.
+ * The pause that an operator requests on the machine itself (OPS-19). The pause has its own file,
+ * because every order of a workflow overwrites `control.json`. The file is written under the
+ * record's lock, which a step also takes when it begins, so no step begins once the pause is
+ * stored.
  */
 import { resolve } from 'node:path';
 
@@ -20,7 +21,10 @@ const format = 'quorumshift-local-pause/1';
 
 const fileSchema = z.object({
   format: z.literal(format),
-  /** The pause ends with this migration, but a member's also holds its rollout's retries. */
+  /**
+   * The pause ends with this migration. For a member, the pause also applies to its rollout's
+   * retries.
+   */
   migrationId: z.string(),
   by: z.string(),
   reason: z.string(),
@@ -77,13 +81,15 @@ export async function requireUnpaused(store: RecordStore, record: BindingRecord)
   });
 }
 
-/** Gets the error of a journal line. A damaged journal must not fail a change that is in effect. */
+/**
+ * Receives the error if a journal line cannot be written. A damaged journal must not fail a change
+ * that is in effect.
+ */
 type OnJournalError = (error: unknown) => void;
 
 /**
- * Stores the pause durably, in place of an earlier one.
- * @returns the record at that moment
- * @throws `local-pause.refused` if no migration is open
+ * Stores the pause durably, replacing any earlier pause. @returns the record at that moment @throws
+ * `local-pause.refused` if no migration is open
  */
 export function pauseLocally(
   store: RecordStore,
@@ -105,14 +111,15 @@ export function pauseLocally(
   });
 }
 
-/** Durable when resolved. @returns the lifted pause; null if there was none */
+/** Lifts the pause durably. @returns the lifted pause; null if there was none */
 export function resumeLocally(
   store: RecordStore,
   by: string,
   onJournalError: OnJournalError = () => {},
 ): Promise<LocalPause | null> {
   return store.locked(async ({ record, note }) => {
-    // Between two of a rollout's attempts, a member's pause waits for the next one.
+    // A member's pause remains between two attempts of its rollout, and applies to the next
+    // attempt.
     const pause = await (record?.migration == null
       ? storedPause(store, (id) => rolloutIdOf(id) !== null)
       : readLocalPause(store, record));

@@ -7,7 +7,7 @@ import { ownReader } from '../../os/own-reader.ts';
 
 export interface Question {
   readonly replica: ReplicaName;
-  /** What was found, one statement each. */
+  /** The findings, one statement each. */
   readonly found: readonly string[];
   /** Empty if no copy is left to choose. */
   readonly choices: readonly Loss[];
@@ -15,7 +15,10 @@ export interface Question {
   readonly mayRollBack?: boolean;
 }
 
-/** In characters. Temporal replaces a failure of more than 4 KiB, details included. */
+/**
+ * The limit of a finding in characters. Temporal replaces a failure of more than 4 KiB, details
+ * included.
+ */
 const longestFinding = 280;
 
 const rollbackKeeps = 'A rollback keeps these writes, or asks if the target has its own too';

@@ -1,7 +1,7 @@
 /**
- * Tells source and target of a migration in place apart (CUT-15). Their path does not, and in a
- * compaction neither do their URIs. The disk is asked and not the record, because a step may have
- * been interrupted, and the disk may have been restored.
+ * Distinguishes the source from the target in a migration in place (CUT-15). Both have the same
+ * path, and in a compaction also the same URIs. The answer comes from the disk and not from the
+ * record, because a step may have been interrupted, and the disk may have been restored.
  *
  * The directory at the path is the copy whose parked name is vacant. If both names are vacant, the
  * stamp decides. If both are taken, the directory is neither copy.
@@ -37,8 +37,8 @@ export function primaryCopy(record: BindingRecord, migration: Migration): Copy<'
 }
 
 /**
- * The copy whose directory is at the path. `stranger`: both are parked, so a node or a restore has
- * made it. Null if no directory is there.
+ * The copy whose directory is at the path. `stranger` means that both copies are parked, so a node
+ * or a restore has created the directory. Null if no directory is there.
  */
 export async function copyAt(site: Site, path: string): Promise<'from' | 'to' | 'stranger' | null> {
   const { files, migration } = site;
@@ -51,21 +51,27 @@ export async function copyAt(site: Site, path: string): Promise<'from' | 'to' | 
   return !isToParked && (await isStamped(site, to)) ? 'to' : 'from';
 }
 
-/** Whether the directory at the path is the copy with this tag. Always so between two paths. */
+/**
+ * Whether the directory at the path is the copy with this tag. Unless the migration is in place,
+ * any directory at the path counts.
+ */
 export async function isAtPath(site: Site, path: string, tag: string): Promise<boolean> {
   const { files, migration } = site;
   if (!isInPlace(migration)) return (await files.stat(path))?.kind === 'directory';
   return (await copyAt(site, path)) === (tag === copiesOf(migration).to.tag ? 'to' : 'from');
 }
 
-/** A copy is stamped before it takes the path, with a higher generation than any older one. */
+/**
+ * Whether `to` has its stamp. A copy is stamped before it takes the path, with a higher generation
+ * than any older copy.
+ */
 async function isStamped(site: Site, to: Copy<'to'>): Promise<boolean> {
   const { families, migration } = site;
   const { proof } = migration;
   const admitted = resultsOf(migration, 'admit').find(({ info }) => info.from === to.tag);
   const least = admitted ? Number(admitted.info.generation) : proof && proof.generation + 1;
   if (least === null) return false;
-  // Of several directories, the one with the stamp may be parked already.
+  // If the copy has several directories, the directory with the stamp may be parked already.
   for (const uris of [to.uris, parkedUris(families, to.uris, to.tag)]) {
     const stamp = await stampOf({ ...site, uris }).catch(() => null);
     if (stamp !== null && stamp.generation >= least) return true;

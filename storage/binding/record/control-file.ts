@@ -2,10 +2,10 @@
  * Pause and rate limit of a replica's copies and comparisons (`control.json`). The control activity
  * writes the file. Running work reads it several times a second, in whichever process it runs.
  *
- * Requests have an order, so a late one from an abandoned attempt changes nothing.
+ * Requests are numbered, so a late request from an abandoned attempt changes nothing.
  *
- * The authors of a pause are in `holds.json`, because earlier releases refuse unknown fields. It is
- * written first, and counts only if it is not older than the pause.
+ * The authors of a pause are in `holds.json`, because earlier releases refuse unknown fields. That
+ * file is written first, and counts only if it is not older than the pause.
  */
 import { z } from 'zod';
 
@@ -34,7 +34,7 @@ const holdsSchema = z.object({ order: orderSchema, holds: z.array(holdSchema).mi
 const maxControlBytes = 4096;
 const maxHoldsBytes = 65_536;
 
-/** How soon a request takes effect. */
+/** How often running work reads the file, and so how soon a request takes effect. */
 const pollMs = 250;
 
 /** The request in force, as running work sees it. */
@@ -66,7 +66,7 @@ export async function readControl(
   }
 }
 
-/** Stores the request durably, unless a later one is there. */
+/** Stores the request durably, unless a later request is already stored. */
 export async function writeControl(
   store: RecordStore,
   request: BulkControl,

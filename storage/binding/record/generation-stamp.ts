@@ -1,12 +1,13 @@
 /**
- * The generation stamp (CUT-2): inside an instance that a migration made, the generation of the
- * record under which it last became primary. It is written after the record and, durably, before
- * the instance is at its path. A stamp newer than the record shows that the record was lost, or
- * replaced by an older one. With such a record a replica could start on storage that it has left.
+ * The generation stamp (CUT-2) is a file inside an instance that a migration made. It holds the
+ * record's generation at the time when the instance last became primary. The stamp is written after
+ * the record and, durably, before the instance is at its path. A stamp newer than the record shows
+ * that the record was lost, or replaced by an older one. With such a record a replica could start
+ * on storage that it has left.
  *
- * `quorumshift-generation.json` in the instance's first directory; every family ignores the name.
- * Nothing is written into an instance that Quorumshift did not create (I12): its stamp is a file
- * beside that directory, `<directory>.quorumshift-generation.json`.
+ * The file is `quorumshift-generation.json` in the instance's first directory, and every family
+ * ignores that name. Nothing is written into an instance that Quorumshift did not create (I12): its
+ * stamp is a file beside that directory, `<directory>.quorumshift-generation.json`.
  *
  * A storage host makes the stamp durable before it acknowledges anything under that generation, and
  * renews an older stamp when it opens the instance.
@@ -40,14 +41,14 @@ export interface GenerationStamp {
   readonly generation: number;
 }
 
-/** A stamp is a hundred bytes. */
+/** A real stamp has about a hundred bytes. */
 const maxStampBytes = 4096;
 
 type Stamp = z.infer<typeof stampSchema>;
 
 /**
- * Inside an instance that a migration made; beside the directory of any other, which stays as it
- * is.
+ * The stamp is `inside` an instance that a migration made. It is `beside` the directory of any
+ * other instance, which must not be changed.
  */
 type StampPlace = 'inside' | 'beside';
 
@@ -85,7 +86,9 @@ function parseJson(bytes: Buffer): unknown {
   }
 }
 
-/** The stamp of the instance at `uris`, wherever it is; null without one. @throws `data.corrupt` */
+/**
+ * The stamp inside or beside the instance at `uris`; null if there is none. @throws `data.corrupt`
+ */
 export async function stampOf(place: {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
@@ -99,7 +102,8 @@ export async function stampOf(place: {
 }
 
 /**
- * Durably stamps an instance that Quorumshift created at `directory`. An equally new stamp stays.
+ * Durably stamps an instance that Quorumshift created at `directory`. An existing stamp of the same
+ * or a later generation is kept.
  */
 export async function writeStamp(
   files: FileLayer,
@@ -145,7 +149,7 @@ export async function prepareStamps(options: StampOptions): Promise<() => Promis
       return prepareAt(files, { directory, place }, { replica, generation });
     }),
   );
-  // Writers that wait meanwhile wait for the slower disk, not for both.
+  // Put the stamps in place in parallel, so that blocked writers wait only for the slower disk.
   return async () => void (await Promise.all(puts.map((put) => put())));
 }
 
@@ -159,7 +163,7 @@ async function prepareAt(
   const file = stampFile(directory, place);
   const present = await readStamp(files, directory, place);
   if (present?.replica === replica && present.generation >= generation) {
-    // The process that wrote it may have been killed before this sync.
+    // The process that wrote the stamp may have been killed before it synced the directory.
     return () => files.syncDirectory(dirname(file));
   }
   const json = JSON.stringify({ format: 'quorumshift-generation/1', replica, generation });

@@ -1,7 +1,8 @@
 /**
- * Recognises a machine that went back in time (CUT-20). A workflow remembers the journal line of
- * the last step that it saw. Each line holds the hash of its predecessor, so a journal that has
- * that line has the same past. Counters would not do, because a recovery raises them again.
+ * Detects a machine that was reverted to an earlier state (CUT-20). A workflow remembers the
+ * journal line of the last step that it saw. Each line holds the hash of its predecessor, so a
+ * journal that has that line has the same past. Counters would not do, because a recovery raises
+ * them again.
  *
  * `recover` and rescues only append to the journal, so they neither look like a revert nor hide
  * one. A workflow that replaces another gets the line from its rollout or from the previous run.
@@ -13,12 +14,12 @@ import type { RecordStore } from './record-store.ts';
 
 export interface JournalMark {
   readonly hash: string;
-  /** These two are for people. */
+  /** `step` and `at` are only used in messages. */
   readonly step: string;
   readonly at: string;
 }
 
-/** The lines of a migration's owner. A storage host's may not be durable yet. */
+/** The events that a migration's owner writes. A storage host's lines may not be durable yet. */
 const ownersEvents = /^(own|adopt|finish|ended|decide-.*)$/;
 
 /** The last step that the record holds; undefined if the journal has none. */
