@@ -59,7 +59,10 @@ export function runPasts(lines: readonly AuditLine[]): RunPast[] {
     .toSorted((a, b) => b.startSeq - a.startSeq);
 }
 
-/** A workflow's line has the id `<subject>/<run>/<key>`, and a migration's start adds its machine. */
+/**
+ * Splits a line's id after its subject. A workflow's line has the id `<subject>/<run>/<key>`, and a
+ * migration's start line adds the machine.
+ */
 export function partsOfId({ id, subject }: AuditLine): string[] {
   return id.startsWith(`${subject}/`) ? id.slice(subject.length + 1).split('/') : [];
 }
