@@ -17,15 +17,15 @@ export interface ReplicaDirectory {
   readonly lock: string;
   /** The replica's owner: its storage host or its process (holder-file.ts). */
   readonly holder: string;
-  /** Its process has begun to delete it (CUT-22). */
+  /** Exists once the replica's process has begun to delete the replica (CUT-22). */
   readonly tombstone: string;
-  /** Its process has deleted it, which the journal does not say yet. */
+  /** Exists if the process has deleted the replica, and the journal does not record that yet. */
   readonly deleted: string;
-  /** Its process wanted to delete it during a migration (CUT-24). */
+  /** Exists if the process requested the replica's deletion during a migration (CUT-24). */
   readonly deletionRequest: string;
-  /** The epoch of client sessions, which each opening raises (CUT-3). */
+  /** The epoch of client sessions, which is raised each time the replica is opened (CUT-3). */
   readonly epoch: string;
-  /** Up to where everything was acknowledged (DUAL-5). */
+  /** The position up to which every write was acknowledged (DUAL-5). */
   readonly watermark: string;
   /** Held briefly for each change of the record and each exchange of paths. */
   readonly recordLock: string;
@@ -33,9 +33,9 @@ export interface ReplicaDirectory {
   readonly recoveryLock: string;
   /** Pause and rate limit for bulk work; advisory, polled by running work. */
   readonly control: string;
-  /** Who has asked for that pause. */
+  /** The holds behind the pause in `control`, with their authors. */
   readonly holds: string;
-  /** The workflow's last sign of life, if its policy asks for a rescue. */
+  /** The time of the last contact with the workflow, if the policy enables a rescue. */
   readonly contact: string;
   /** Why the last attempt of a rescue has failed. */
   readonly failedRescue: string;
@@ -44,7 +44,7 @@ export interface ReplicaDirectory {
   /** Process groups of hooks. */
   readonly hooks: string;
   readonly proofs: string;
-  /** The attempt that runs, or ran last: its Temporal task token. */
+  /** The Temporal task token of the current or the last attempt. */
   readonly attempt: string;
 }
 
