@@ -1,4 +1,7 @@
-/** What a rollout says of itself and its members, for its situation (core/situation/). Pure. */
+/**
+ * The accounts that a rollout gives of itself and its members, for its situation (core/situation/).
+ * Pure.
+ */
 import { unknownAbandon } from '../../core/decisions/decision.ts';
 import { holdsOf } from '../../core/decisions/ledger.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
@@ -37,8 +40,9 @@ export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
 }
 
 /**
- * The accounts for a status. Only its machine knows whether a node is down while a resumed rollout
- * has not heard the member's phase, or until the member's new workflow has read its record.
+ * The accounts for a status. In two cases only the member's machine knows whether the node is down,
+ * so the account names that machine: a resumed rollout has not received the member's phase yet, or
+ * the member's new workflow has not read its record yet.
  */
 export function shownAccounts(state: ClusterState): Account[] {
   const accounts = clusterAccounts(state);
@@ -51,7 +55,8 @@ export function shownAccounts(state: ClusterState): Account[] {
       report?.phase === null && (isRestarted || report.waiting?.kind === 'host-unreachable');
     const subject = replicaWorkflowId({ cluster, member: spec.member });
     const at = accounts.findIndex((one) => one.subject === subject);
-    // A report from before this workflow may be the last one of a run that was lost since.
+    // A report that is older than this workflow may be the last report of a run that has since been
+    // lost.
     const mayBeOld = accounts[at]?.isDown === true && (report?.seq ?? Infinity) < state.startedMs;
     if (!isUnread && !mayBeOld && !(isSearching && (report?.phase ?? null) === null)) continue;
     accounts[at < 0 ? accounts.length : at] = { ...accounts[at], subject, ask: spec.host };
@@ -63,7 +68,10 @@ function isResumed({ storing, startedMs }: ClusterState): boolean {
   return (storing.firstStartedMs ?? Infinity) < startedMs;
 }
 
-/** An interrupted workflow may have stopped the member, and its agent has not answered since. */
+/**
+ * Whether an interrupted workflow may have stopped the member, and the member's agent has not
+ * answered since.
+ */
 function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
   const { lifecycle } = state.stages;
   const isAway =
@@ -77,7 +85,7 @@ function memberAccount(state: ClusterState, member: Member, isRetried: boolean):
   const subject = memberSubject(state, member);
   const staysBack = lastingRollback(state, member)?.id;
   if (staysBack !== undefined) return [{ subject, holds: [], staysBack }];
-  // A resume also goes to a failed migration that still runs.
+  // A resume is also sent to a failed migration whose workflow still runs.
   const awaitsResume = isRetried || (stage === 'failed' && isOpen(member));
   const failed = awaitsResume && ({ hasFailed: true } as const);
   const abandon =
@@ -85,14 +93,15 @@ function memberAccount(state: ClusterState, member: Member, isRetried: boolean):
     (isAbandoned(member) ? (account?.abandon ?? unknownAbandon(subject)) : undefined);
   if (abandon !== undefined)
     return [{ subject, holds: [], ...account, abandon, ...failed, ask: spec.host }];
-  // Its workflow has failed, so only the machine knows whether the node is down.
+  // The member's workflow has failed, so only the machine knows whether the node is down.
   if (stage === 'failed' && report?.failed === true && member.record.namesMigration !== undefined)
     return [{ subject, holds: [], ...failed, ask: spec.host }];
   if (!isOpen(member) || report === null || account === undefined)
     return [{ subject, holds: isOpen(member) ? holdsOf(state.decisions, subject) : [], ...failed }];
   // A member does not report each step, so its node counts as down only if the migration has
-  // failed, is held or is overdue. A rollout's pause counts by itself, because its order may have
-  // been lost with an earlier workflow, or an operator may have resumed only the member.
+  // failed, is held or is overdue. A pause of the rollout counts even if the member reports no
+  // hold, because the pause order may have been lost with an earlier workflow, or an operator may
+  // have resumed only the member.
   const stays =
     isHeld(state) ||
     account.hasFailed === true ||

@@ -18,16 +18,20 @@ export interface ClusterActions {
   amend: { readonly members: readonly RolloutMember[] };
   /** Finds out in which state an earlier run left the members. */
   'find-members': object;
-  /** The state in which an earlier run left the members is now known. */
+  /** Continues the rollout once the state in which an earlier run left the members is known. */
   'go-on': object;
-  /** Starts the member's migration, or requests a report from the running one. */
+  /**
+   * Starts the member's migration, or requests a report from the migration that is already running.
+   */
   attach: { readonly member: string };
   preflight: object;
   'read-window': object;
   'check-group': object;
   /** Transfers the leadership. */
   transfer: { readonly from: string; readonly to: string; readonly isRollback: boolean };
-  /** The leader keeps coming back, so an operator has to decide. */
+  /**
+   * Waits for an operator, because the same member becomes the leader again after each step-down.
+   */
   'hold-leader': object;
   begin: { readonly member: string };
   /** Lets a member be stopped (without a proof) or cut over. */
@@ -40,9 +44,9 @@ export interface ClusterActions {
   /** Applies the failure policy. */
   'handle-failure': { readonly member: string };
   'leave-out': { readonly reason: string };
-  /** Skips all members, unless one turns out to have been touched. */
+  /** Skips all members, unless it turns out that a member has already been changed. */
   'give-up': { readonly reason: string };
-  /** All have soaked, and the policy lets them be finalized. */
+  /** Ends the soak once all members have soaked and the policy allows finalizing them. */
   'end-soak': object;
   finalize: object;
   /** Repeats an automatic finalize that the members have refused. */

@@ -1,4 +1,4 @@
-/** Carries out what a rollout does next. */
+/** Carries out the actions of a cluster's rollout. */
 import { workflowInfo } from '@temporalio/workflow';
 
 import { idsOf } from '../../core/decisions/decision.ts';
@@ -79,7 +79,7 @@ const permitMs = 60_000;
 /** An agent that responds within this time was not down, but cannot report its replica's state. */
 const atOnceMs = 1_000;
 
-/** How often a blocked rollout looks whether another migration of a member has ended. */
+/** How often a blocked rollout checks whether another migration of a member has ended. */
 const openMigrationMs = 60_000;
 /** How many times the rollout checks whether another migration of a member is running. */
 const asks = 4;
@@ -153,8 +153,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   },
 
   /**
-   * Finds the migrations of an earlier run. Records name the migrations that have begun; others may
-   * be waiting to begin.
+   * Finds the migrations of an earlier run. The binding records name the migrations that have
+   * begun. Other migrations may still be waiting to begin.
    */
   async 'find-members'({ state, migrations }) {
     const { rolloutId } = rolloutOf(state);
@@ -192,9 +192,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
           if (binding.rollingBack) restoreRollback(state, member);
           restoreSoaking(state, member, binding);
         }
-        // If its run fails, a retry must read the outcome again, and not begin the migration anew.
+        // If the member's workflow fails, a retry must read the outcome again instead of beginning
+        // a new migration.
         if (contact.awaitsOutcome) noteRecorded(member, 'maybe');
-        // A report that arrived before the record was read was not kept, so request one at once.
+        // A report that arrived before the record was read was dropped, so request a new report at
+        // once.
         if (contact.sinceMs > 0) askAtOnce(contact);
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
@@ -236,7 +238,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const { cluster, rolloutId } = rolloutOf(state);
     const replica = { cluster, member: from };
     const declared = theMember(state, to).spec.raftId;
-    // The leader is sent the id as its own configuration spells it.
+    // Send the leader the Raft id in the spelling that the leader's own configuration uses.
     const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
     const order = { rolloutId, ...signedOf(state) };
@@ -335,7 +337,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const request = { subject, startId, rolloutId: rolloutOf(state).rolloutId };
     if (await untilStored(state, () => storeCalls().wasTouched(request))) {
       noteTouched(state);
-      // The fleet must learn that this cluster has been changed, and cannot be skipped.
+      // The fleet must learn that this cluster has been changed, and so cannot be skipped.
       oweReport(state);
       return;
     }
@@ -379,9 +381,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   'begin-second-step'({ state }) {
     beginSecondStep(state);
     if (state.stages.preflight.is === 'passed') requirePreflight(state);
-    // The cluster gave up its slot in the fleet for the soak, and needs one for the second step.
+    // The cluster gave up its slot in the fleet for the soak, and needs a new slot for the second
+    // step.
     requireSlot(state);
-    // The rollback came too late for members that were being finalized, but not for this step.
+    // A rollback came too late for the members that were being finalized, but it still applies to
+    // the second step.
     const rollback = rollsBackAll(state) ? rollbackOf(state) : null;
     if (rollback !== null) rollBack(state, null, rollback);
   },

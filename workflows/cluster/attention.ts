@@ -1,6 +1,6 @@
 /**
- * Finds what a rollout needs a person for (OPS-14). The rollout's wait is not enough, because it
- * may only say that members soak or move while one of them is stuck.
+ * Finds the reason why a rollout needs a person (OPS-14). The rollout's wait is not enough, because
+ * it may only report that members are soaking or moving while one member is stuck.
  */
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { answerCommand } from '../../core/situation/commands.ts';
@@ -20,7 +20,10 @@ export interface Need extends Omit<Attention, 'sinceMs'> {
   readonly notice: Omit<NoticeEvent, 'text'>;
 }
 
-/** A fleet notifies of its clusters' failures, pauses and ends, but not of these waits. */
+/**
+ * The waits for which a cluster sends its own notification. A fleet only notifies about its
+ * clusters' failures, pauses and ends.
+ */
 export const ownWaits: readonly string[] = ['approval', 'health', 'gate', 'host-unreachable'];
 
 /** The kinds of wait that only say that members move or soak. */
@@ -35,8 +38,8 @@ export function hasPause(state: ClusterState): boolean {
 }
 
 /**
- * What the status shows as needing an operator. A need that may resolve itself is shown only once
- * it has been notified.
+ * Returns the need that the status shows to an operator. A need that may resolve itself is shown
+ * only once its notification has been sent.
  */
 export function attentionOf(state: ClusterState): { attention?: Attention } {
   const found = needBehindWait(state) ?? needOfAlarm(state) ?? needOfWait(state);
@@ -47,7 +50,10 @@ export function attentionOf(state: ClusterState): { attention?: Attention } {
   return { attention: { ...need, remedy, sinceMs: state.waiting.sinceMs } };
 }
 
-/** The need that the kind of the rollout's wait does not show; null if there is none. */
+/**
+ * Returns a need for a person that the kind of the rollout's wait does not reveal; null if there is
+ * none.
+ */
 export function needBehindWait(state: ClusterState): Need | null {
   const { waiting, finalizing } = state;
   const cluster = clusterNameOf(state);
@@ -55,7 +61,7 @@ export function needBehindWait(state: ClusterState): Need | null {
   if (left !== null) return { ...left, notice: { key: 'departed', kind: 'failed' } };
   if (waiting === null) return null;
   if (finalizing.refusal && waiting.code === finalizing.refusal.code) {
-    // An automatic finalize may pass at its next try.
+    // An automatic finalize may succeed at its next attempt.
     const notice = { key: 'unfinalized', kind: 'failed', afterMs: 60_000 } as const;
     return {
       ...waiting,
@@ -93,7 +99,9 @@ function needOfMember(cluster: string, { spec, report, foreign }: Member): Need 
   return need('health', `its checks in the soak do not pass: ${soakProblem}`, remedy);
 }
 
-/** An alarm is only shown, because the member's migration notifies of it (DUAL-8). */
+/**
+ * The rollout only shows an alarm, because the member's migration sends the notification (DUAL-8).
+ */
 function needOfAlarm(state: ClusterState): Need | null {
   const { waiting, members } = state;
   const found = members.find((one) => isOpen(one) && one.details.alarms !== undefined);

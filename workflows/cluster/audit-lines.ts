@@ -52,7 +52,10 @@ export function clusterLine(
   };
 }
 
-/** Records who started what, with which policy, and where. @param runId the id of the first run */
+/**
+ * Builds the line that records who started the rollout, with which policy, and on which machines.
+ * @param runId the id of the first run
+ */
 export function startLine(state: ClusterState, runId: string): AuditEntry {
   const { request, fleet } = state;
   const { rolloutId, members, policy, requestedBy } = rolloutOf(state);

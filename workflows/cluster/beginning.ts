@@ -1,4 +1,7 @@
-/** Makes a rollout's first state, installs its handlers, and starts what records it. */
+/**
+ * Creates a rollout's initial state, installs its handlers, and starts writing to the audit log and
+ * the control store.
+ */
 import { CancellationScope, workflowInfo } from '@temporalio/workflow';
 
 import type { ClusterCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
@@ -28,7 +31,7 @@ export function firstState(
   return state;
 }
 
-/** @param isContinued the run has continued as new, and has its start line */
+/** @param isContinued the run has continued as new, so its start line is already written */
 export function begin(
   state: ClusterState,
   isContinued: boolean,
@@ -39,8 +42,8 @@ export function begin(
     () => wasStored(state) || isOver(state),
   );
   const isStored = keepStored(state, () => storedCluster(state));
-  // Requests may have arrived with the start, but the start's line comes first. After an abandon,
-  // that line would say that it was undone.
+  // Requests may have arrived with the start, but the start line must come first. After an abandon
+  // no start line is written, because that line would undo the abandon.
   if (state.rollout !== null && !isContinued && state.controls.abandon === null)
     log.add(startLine(state, workflowInfo().firstExecutionRunId));
   const { resume } = state.request;

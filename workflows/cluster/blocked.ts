@@ -23,7 +23,7 @@ export function isBlocked(state: ClusterState): boolean {
   return state.earlyEnd.obstacle !== undefined && isUntouched(state);
 }
 
-/** When the rollout gives up; Infinity if it does not. */
+/** The time at which the blocked rollout gives up; Infinity if it never does. */
 export function giveUpMs(state: ClusterState): number {
   const { obstacle, isSkippedInFleet, notBeforeMs = 0 } = state.earlyEnd;
   if (!isUntouched(state)) return Infinity;

@@ -1,7 +1,7 @@
 /**
- * A cluster's checkpoint (OPS-16, OPS-17, OPS-24): its input and the decisions about it. A workflow
- * that continues the run finds the members' migrations again, and then applies the decisions that
- * concern members (stored-members.ts).
+ * A cluster's checkpoint (OPS-16, OPS-17, OPS-24): the rollout's input and the decisions about the
+ * rollout. A workflow that continues the run finds the members' migrations again, and then applies
+ * the decisions that concern members (stored-members.ts).
  */
 import { condition, workflowInfo } from '@temporalio/workflow';
 
@@ -83,7 +83,7 @@ export function checkpointOf(state: ClusterState): ClusterCheckpoint {
 }
 
 /**
- * The checkpoint as a resume needs it. A resume retries the failures.
+ * The checkpoint for the control store. It omits the failures, because a resume retries them.
  * Undefined while the run has nothing to store.
  */
 export function storedCluster(state: ClusterState): StoredRun<KeptCluster> | undefined {
@@ -140,7 +140,9 @@ function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
   };
 }
 
-/** Whether an approval for the rollout's members would not cover these. */
+/**
+ * Whether `specs` has a new member, which an approval for the rollout's members would not cover.
+ */
 function hasJoined(specs: readonly RolloutMember[], { members }: ClusterRollout): boolean {
   return specs.some((spec) => members.every(({ member }) => member !== spec.member));
 }
@@ -159,7 +161,10 @@ function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
   return [{ member: spec.member, migrationId, ...without(back, ['sentMs']) }];
 }
 
-/** What a workflow has found out. The next one takes it along, unless the run is handed over. */
+/**
+ * The state beyond the checkpoint, which a workflow has found out while running. A continue-as-new
+ * passes this state on, but a handover does not.
+ */
 export type Found = Omit<ClusterState, (typeof lasting)[number]>;
 
 const lasting = [
@@ -191,11 +196,13 @@ export function stateFrom(
   const request = { rollout, coordinator, deadlineAtMs, site, searchAttributes, ...resume };
   const state = new ClusterState(request, nowMs);
   if (input !== null) takeRollout(state, input);
-  // The inbox has the orders that an unread rollout has queued.
+  // Before the configuration is read, `stages` is not restored, because the inbox already has the
+  // orders that were queued there.
   if (found) takeFound(state, input === null ? without(found, ['stages']) : found);
   if (checkpoint.isAmended) noteAmended(state);
   if (checkpoint.isUnfollowed) noteUnfollowed(state);
-  // A fleet that is handed over may give the cluster's slot away, and then gives it another.
+  // A fleet may give the cluster's slot away during a handover, and then gives the cluster a new
+  // slot.
   const mayLoseSlot = found === undefined && coordinator !== null && !checkpoint.isUnfollowed;
   if (checkpoint.needsSlot || mayLoseSlot) requireSlot(state);
   if (checkpoint.abandon !== null) requestAbandon(state, checkpoint.abandon);
@@ -206,7 +213,10 @@ export function stateFrom(
   return state;
 }
 
-/** Runs outside the loop, because restarting a stopped member must not wait for the store. */
+/**
+ * Reads the run from the control store. This runs outside the loop, because restarting a stopped
+ * member must not wait for the store.
+ */
 export async function readStored(state: ClusterState): Promise<void> {
   if (state.storing.stage !== 'reading' || state.takeover.answer !== undefined) return;
   await condition(() => state.rollout !== null);
@@ -226,7 +236,8 @@ export function takeOver(state: ClusterState, recalled: Recalled): void {
   const isOpenRun = difference === null && past?.endedMs === null;
   dropAnswer(state);
   noteRead(state, { version, firstStartedMs: isOpenRun ? past.firstStartedMs : undefined });
-  // A fleet's pinned configuration replaces an input that somebody has stored under its id.
+  // A fleet's pinned configuration replaces any other input that was stored under the same rollout
+  // id.
   if (isNeeded && difference !== null && request.rollout.kind === 'given')
     return noteConflict(state, 'store', difference);
   if (isNeeded && difference === null) {
@@ -239,7 +250,9 @@ export function takeOver(state: ClusterState, recalled: Recalled): void {
   takeDecisions(state, difference === null ? decisions : []);
 }
 
-/** The stored checkpoint, with the throttle and the members of this workflow where those count. */
+/**
+ * The stored checkpoint, with this workflow's throttle and members wherever they take precedence.
+ */
 function underOwnRequests(
   state: ClusterState,
   stored: KeptCluster,
@@ -261,8 +274,8 @@ function underOwnRequests(
 }
 
 /**
- * Restores the rollout after a continue-as-new, a handover or a resume.
- * @param hasMembers the members come with what the previous workflow has found
+ * Restores the rollout after a continue-as-new, a handover or a resume. @param hasMembers the
+ * previous workflow has passed on the members' state
  */
 function restore(
   state: ClusterState,

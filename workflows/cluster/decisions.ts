@@ -1,4 +1,4 @@
-/** What the decisions in its ledger mean for a cluster's rollout and its members (OPS-16). Pure. */
+/** Applies the decisions in a cluster's ledger to the rollout and its members (OPS-16). Pure. */
 import {
   decisionOf,
   idsOf,
@@ -38,25 +38,26 @@ import {
 export function takeDecisions(state: ClusterState, copy: Ledger = []): void {
   const { subject } = state;
   const gained = learn(state, copy);
-  // By now the ledger has the holds that a placeholder has stood for.
+  // Once the store has been read, the ledger has the real holds, so their placeholders can end.
   const placeholders = needsStore(state) ? [] : state.decisions.filter(isPlaceholder);
   gained.push(...learn(state, liftOf(subject, idsOf(placeholders), { by: 'quorumshift' })));
   if (gained.length === 0) return;
   const abandon = standingOf(state.decisions, 'abandoned', subject);
   if (abandon !== undefined) requestAbandon(state, abandon);
-  // No member is stopped between the fleet's rollback and this cluster's turn in it.
+  // Require a slot, so that no member is stopped between the fleet's decision to roll back and this
+  // cluster's turn.
   if (gained.some(isFleetRollback) && !rollsBackAll(state)) requireSlot(state);
   obeyRollbacks(state);
   for (const member of state.members) passOn(state, member, gained);
 }
 
-/** Takes a member's ledger from its report, and answers with the records that it lacks. */
+/** Merges the ledger from a member's report, and sends the member the records that it lacks. */
 export function exchangeDecisions(state: ClusterState, member: Member, copy: Ledger = []): void {
   const subject = memberSubject(state, member);
   const known = standingOf(state.decisions, 'rolled-back', subject);
   const back = standingOf(merged(state.decisions, copy), 'rolled-back', subject);
   if (known === undefined && back !== undefined && member.back?.next !== 'out') {
-    // The member has taken the request itself, so it needs no order, and it has not failed.
+    // The member accepted the rollback request directly, so it needs no order, and has not failed.
     adoptRollback(member, back);
     turnMemberBack(state, { by: back.by, reason: back.reason });
   }
@@ -68,13 +69,16 @@ export function exchangeDecisions(state: ClusterState, member: Member, copy: Led
 function passOn(state: ClusterState, member: Member, records: Ledger): void {
   const news = concerning(records, memberSubject(state, member));
   if (news.length === 0 || !isOpen(member) || member.foreign !== null) return;
-  // A lift comes with the order to roll back, or the member would first take a step forward.
+  // A lift is sent together with the rollback order, or the member would first take a step forward.
   const isAboutToRollBack = member.back?.sentMs === null || awaitsTurn(state);
   if (isAboutToRollBack && member.stage !== 'soaking' && !news.some(isHold)) return;
   sendOrder(state, member, { order: 'decide', by: 'quorumshift' });
 }
 
-/** Rolls back, or leaves rolled back, each member whose rollback by a person stands. */
+/**
+ * Rolls back each member for which a person's rollback decision stands, or keeps the member rolled
+ * back.
+ */
 export function obeyRollbacks(state: ClusterState): void {
   for (const member of areFound(state) ? state.members : []) {
     const { by, reason = '' } = decisionAbout(state, member, 'rolled-back') ?? {};
@@ -89,7 +93,7 @@ export function obeyRollbacks(state: ClusterState): void {
   }
 }
 
-/** Records a person's skip of the member, which replaces its rollback. */
+/** Records a person's skip of the member. The skip ends any decision to roll the member back. */
 export function noteSkip(state: ClusterState, member: Member, given: DecisionRequest): void {
   const subject = memberSubject(state, member);
   endDecisions(state, (one) => one.subject === subject && one.kind === 'rolled-back', given);

@@ -1,4 +1,6 @@
-/** What a rollout says about the members that departures.ts has found. Pure. */
+/**
+ * The texts in which a rollout describes the departed members that departures.ts has found. Pure.
+ */
 import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
 import { minuteText } from '../../core/situation/sentences.ts';
 import { durationText } from '../../core/text/amount-text.ts';
@@ -22,7 +24,9 @@ export function deletedOf(state: ClusterState): string[] {
   return departedOf(state).filter((name) => state.departed.search?.deleted?.includes(name));
 }
 
-/** Whether only deleted members remain, or the rollout ends for that reason. */
+/**
+ * Whether only deleted members remain, or the rollout is ending because its members were deleted.
+ */
 export function isGroupDeleted(state: ClusterState): boolean {
   if (state.earlyEnd.reason !== undefined) return state.members.some((one) => isGone(one));
   const { length } = deletedOf(state);

@@ -1,4 +1,4 @@
-/** What became of a rollout's members, for its report (OPS-27). Pure. */
+/** The outcome of each of a rollout's members, for the rollout's report (OPS-27). Pure. */
 import type { EndedMember } from '../../control/reports/write-report.ts';
 import { candidateOf, memberEffect, type Member } from './members.ts';
 
@@ -12,7 +12,8 @@ export function endedMember(member: Member): EndedMember {
     outcome: outcomeOf(member),
     reason: member.reason ?? report?.reason ?? null,
     effect,
-    // The permission to stop may not have been used.
+    // Report `noWrites` only if the member was down, because the permission to stop may have gone
+    // unused.
     ...(noWrites !== undefined && effect?.downtimeMs !== undefined && { noWrites }),
     isLive: candidateOf(member).staysUp || member.checked.size?.mode === 'live',
   };
@@ -20,7 +21,8 @@ export function endedMember(member: Member): EndedMember {
 
 function outcomeOf(member: Member): string {
   const { stage, report } = member;
-  // After a resume, only its stored effect shows that this rollout has migrated a member.
+  // After a resume, only the member's stored effect shows that this rollout has migrated the
+  // member.
   if (stage === 'finalized' && report === null && !memberEffect(member).effect) return 'unchanged';
   if (stage === 'pending') return 'skipped';
   return stage === 'moving' || stage === 'soaking' ? 'open' : stage;

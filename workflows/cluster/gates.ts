@@ -51,15 +51,18 @@ function questionOf(
   };
 }
 
-/** A wait for the first answer is no obstacle, and needs nobody. */
+/**
+ * Shows the wait for a gate's first answer as ordinary progress, because that wait needs no
+ * operator.
+ */
 function shown(wait: GateWait | null): ClusterAction | null {
   if (wait === null || wait.isBlocked) return wait;
   return { ...wait, waiting: { ...wait.waiting, kind: 'member' } };
 }
 
 /**
- * Puts the gates before an action that puts a running member at risk. They come last, so that a
- * gate's effect and its pass are recent.
+ * Makes an action that puts a running member at risk wait for the gates. The gates are the last
+ * check, so that a gate's side effects and its pass are recent.
  */
 export function behindGates(
   state: ClusterState,
@@ -76,7 +79,8 @@ export function behindGates(
     untilPassed(state, questionOf(state, 'beforeMember', [member]), nowMs);
   if (wait === null) return action;
   if (member.stage === 'pending' || candidateOf(member).staysUp) return shown(wait) ?? action;
-  // It has changed nothing, but holds the locks of all groups in its process.
+  // The member's migration has changed nothing yet, but it holds the locks of all groups in its
+  // process.
   if (wait.isBlocked && !isPhase(member.report?.phase ?? ''))
     return goBack(member, { next: 'again', reason: wait.waiting.reason }, nowMs);
   if (member.report?.phase !== 'stop') return shown(wait) ?? action;
@@ -90,8 +94,9 @@ function isForward(state: ClusterState): boolean {
 }
 
 /**
- * The soak's gates are asked from the first cutover on, once for the whole cluster. Their time
- * counts from the last cutover. They are not asked while a finalize can no longer be undone.
+ * The question for the soak's gates, which are asked from the first cutover on, once for the whole
+ * cluster. Their soak time counts from the last cutover. The gates are not asked once a finalize
+ * can no longer be undone.
  */
 export function soakQuestion(state: ClusterState): GateQuestion | null {
   if (state.rollout?.policy.gates?.soak === undefined || !isForward(state)) return null;
@@ -106,13 +111,16 @@ function toBeFinalized(state: ClusterState): Member[] {
   return membersAt(state, 'soaking').filter(({ ordered }) => ordered.final?.sentMs === null);
 }
 
-/** The finalize of a policy also needs the last word of the soak's gates. */
+/** An automatic finalize also waits until the latest answers of the soak's gates are passes. */
 function whileSoakFails(state: ClusterState, nowMs: number): GateWait | null {
   const soak = finalizeOf(state) === 'auto-finalize' ? soakQuestion(state) : null;
   return soak && untilPassed(state, soak, nowMs);
 }
 
-/** Null unless a finalize is decided, and nothing but its gates delays it. */
+/**
+ * The question for the gates before finalize. Null unless a finalize is decided and only those
+ * gates delay it.
+ */
 export function finalizeQuestion(state: ClusterState, nowMs: number): GateQuestion | null {
   if (state.rollout?.policy.gates?.beforeFinalize === undefined || !isForward(state)) return null;
   const [due, action] = [toBeFinalized(state), finalizeOf(state)];
@@ -129,14 +137,17 @@ export function untilFinalizePassed(state: ClusterState, nowMs: number): Cluster
   return inBackground(whileSoakFails(state, nowMs) ?? own);
 }
 
-/** Null unless a gate keeps the soak's time from counting. */
+/** The wait while a gate keeps the soak's time from counting; otherwise null. */
 export function whileSoakStands(state: ClusterState, nowMs: number): ClusterAction | null {
   const question = soakQuestion(state);
   const wait = question && untilPassed(state, question, nowMs);
   return wait?.isBlocked ? inBackground(wait) : null;
 }
 
-/** When the gates will have passed for the whole soak; null if they have, and still pass. */
+/**
+ * The time at which the gates will have passed for the whole soak. Null if that time has come and
+ * the gates still pass.
+ */
 export function gatesEndMs(state: ClusterState, nowMs: number): number | null {
   const question = soakQuestion(state);
   if (question === null) return null;
@@ -144,7 +155,10 @@ export function gatesEndMs(state: ClusterState, nowMs: number): number | null {
   return gatedSoakEndsMs(state, question, nowMs) ?? (isOld ? nowMs : null);
 }
 
-/** These rounds are asked without the loop, and their end wakes it. */
+/**
+ * Waits without asking the gates. These gates are asked outside the loop, and the end of each round
+ * wakes the loop.
+ */
 function inBackground(wait: GateWait | null): ClusterAction | null {
   const action = shown(wait);
   return action?.do === 'wait' ? waitFor(action.waiting) : null;

@@ -1,7 +1,7 @@
 /**
- * Before a rollout puts a member at risk, it asks the control store for the holds that are kept for
- * it or its fleet (OPS-20), and for its freezes (OPS-21). A signal would not do, because the
- * cluster may wake before its fleet.
+ * Before a rollout puts a member at risk, it asks the control store for the holds that are queued
+ * for the rollout or its fleet (OPS-20), and for its freezes (OPS-21). A signal would not be
+ * enough, because the cluster may wake before its fleet.
  */
 import type { HeldAction } from '../../core/migration/hold-table.ts';
 import { standingFreezes, type HoldQuestion } from '../shared/hold-check.ts';
@@ -23,9 +23,11 @@ export function holdQuestion(state: ClusterState): HoldQuestion {
   };
 }
 
-/** What the action is to the table of holds; null if it puts no member at risk. */
+/**
+ * Maps the action to its entry in the table of holds; null if the action puts no member at risk.
+ */
 export function heldActionOf(state: ClusterState, action: ClusterAction): HeldAction | null {
-  // A gate may have effects, which a hold must delay too.
+  // Asking a gate may have side effects, so a hold must delay that too.
   if (action.do === 'begin' || 'ask' in action) return 'begin';
   // Even the cutover of a stopped member needs the store, for its audit line.
   if (action.do === 'permit') return action.proof === null ? 'begin' : 'cut-over-live';

@@ -13,7 +13,8 @@ export const clusterInvariants: Invariants<ClusterState> = {
     (state.stages.direction.is === 'back-once-found') !== areFound(state),
   'no preflight runs before the members are found': (state) =>
     state.stages.preflight.is === 'due' || areFound(state),
-  // A failure before the machine had a record is restored without its migration.
+  // Failed members are exempt, because a failure from before the machine had a record is restored
+  // without its migration.
   'a member that moves or soaks has a migration': (state) =>
     membersAt(state, 'moving', 'soaking').every((one) => one.migrationId !== null),
   'a member’s report is of its present migration': ({ members }) =>

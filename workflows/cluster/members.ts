@@ -27,27 +27,33 @@ import { Turn } from './member/turn.ts';
 export class Member {
   readonly spec: RolloutMember;
   readonly stage: MemberStage = 'pending';
-  /** Why it has failed, or was rolled back or skipped. */
+  /** Why the member has failed, or was rolled back or skipped. */
   readonly reason: string | null = null;
   readonly step: 'storage' | 'binary';
-  /** The number of its migrations so far in this step, which is part of their ids. */
+  /**
+   * The number of the member's migrations so far in this step. The number is part of each
+   * migration's id.
+   */
   readonly attempt: number = 1;
-  /** Null if none has been started, or if the next migration is a new one. */
+  /** Null if no migration has been started, or if the next attempt needs a new migration. */
   readonly migrationId: string | null = null;
   readonly report: MemberReport | null = null;
   /** Another migration of the replica that is running now. */
   readonly foreign: MemberReport | null = null;
   /**
-   * Its position among the rollout's verified cutovers; 0 if it moved before the rollout, and null
-   * if it is not cut over.
+   * The member's position among the rollout's verified cutovers; 0 if it moved before the rollout,
+   * and null if it is not cut over.
    */
   readonly movedAs: number | null = null;
-  /** The rollout's decision to roll it back. Without one, a rollback counts as a failure. */
+  /**
+   * The rollout's decision to roll the member back. Without this decision, a rollback counts as a
+   * failure.
+   */
   readonly back: Rollback | null = null;
-  /** The downtime of its migrations that were rolled back, by their ids. */
+  /** The downtime of the member's rolled-back migrations, by migration id. */
   readonly downtimes?: Readonly<Record<string, number>> | undefined;
 
-  /** What its migration had reported to an interrupted workflow. */
+  /** The effect that the member's migration reported to an interrupted workflow. */
   readonly earlierEffect?: Effect | undefined;
   readonly contact: Readonly<Contact> = new Contact();
   readonly checked: Readonly<Checked> = new Checked();
@@ -76,12 +82,12 @@ export interface Rollback extends Passing {
   readonly sentMs: number | null;
 }
 
-/** Whether a migration of it may be running. */
+/** Whether the member's migration may be running. */
 export function isOpen({ migrationId, report }: Member): boolean {
   return migrationId !== null && report?.outcome == null && report?.failed !== true;
 }
 
-/** Whether it has failed, its probes fail, or its machine does not answer. */
+/** Whether the member has failed, its probes fail, or its machine does not answer. */
 export function isTroubled({ stage, report }: Member): boolean {
   return (
     stage === 'failed' ||
@@ -90,27 +96,28 @@ export function isTroubled({ stage, report }: Member): boolean {
   );
 }
 
-/** Whether it was started, and not heard from yet. */
+/** Whether the member's migration was started, and has not reported yet. */
 export function isBeginning({ stage, migrationId }: Member): boolean {
   return stage === 'pending' && migrationId !== null;
 }
 
 /**
- * Whether it was paused by anyone, including its own operators or an earlier run of the rollout.
+ * Whether the member was paused by anyone, including its own operators or an earlier run of the
+ * rollout.
  */
 export function isWaitingPaused({ report, details: { pausedSeq } }: Member): boolean {
-  // No resume of the rollout lifts a pause that was given on the machine.
+  // A resume of the rollout cannot lift a pause that was requested on the machine.
   if (report?.waiting?.code === pausedLocally) return false;
   return report?.waiting?.kind === 'paused' || (report !== null && report.seq === pausedSeq);
 }
 
-/** Whether an operator has paused its migration itself. */
+/** Whether an operator has paused the member's migration directly. */
 export function hasOwnHold(member: Member): boolean {
   const { subject, holds = [] } = member.details.account ?? {};
   return isOpen(member) && holds.some((hold) => hold.subject === subject);
 }
 
-/** Whether it rolls back now, and will report its outcome. */
+/** Whether the member is rolling back, and will report its outcome. */
 export function isGoingBack(member: Member): boolean {
   const { report } = member;
   if (report === null || !isOpen(member)) return false;
@@ -120,51 +127,60 @@ export function isGoingBack(member: Member): boolean {
 }
 
 /**
- * Whether its node has failed to start. That counts only once, because a rollback that fails leads
- * to the same start again.
+ * Whether the member's node has failed to start. The failure counts only once, because a failed
+ * rollback leads to the same start again.
  */
 export function hasFailedToStart({ report, ordered }: Member): boolean {
   if (report?.waiting?.kind !== 'failed' || ordered.isBack) return false;
   return isFailedStart(report.phase, report.waiting.code);
 }
 
-/** Whether it is tried again as soon as it has rolled back, and needs no operator for that. */
+/** Whether the member is retried as soon as it has rolled back, without an operator. */
 export function isRetrying({ failure, report }: Member): boolean {
   return failure.wantsRetry && !needsOperator.includes(report?.waiting?.kind ?? '');
 }
 
-/** Whether it was cut over at some time, and not rolled back since. */
+/** Whether the member was cut over, and has not been rolled back since. */
 export function isMoved({ stage, movedAs }: Member): boolean {
   return movedAs !== null && (stage === 'soaking' || stage === 'finalized');
 }
 
-/** Whether its migration has stopped its node, according to its last report. */
+/** Whether the member's node is stopped, according to its migration's last report. */
 export function isDown(member: Member): boolean {
   return !candidateOf(member).staysUp && isNodeDown('stopped', member.report?.phase ?? null);
 }
 
-/** Whether it is stopped, its copy is proven, and it waits for the rollout's permission. */
+/**
+ * Whether the member is stopped, has a proven copy, and waits for the rollout's permission to cut
+ * over.
+ */
 export function awaitsCutoverDown(member: Member): boolean {
   const { phase, waiting } = member.report ?? {};
   return phase === 'swap' && waiting?.kind === 'approval' && !candidateOf(member).staysUp;
 }
 
-/** Whether an operator has ended its migration on the machine, after a repair by hand. */
+/** Whether an operator has ended the member's migration on the machine, after a manual repair. */
 export function isAdopted(report: MemberReport | null): boolean {
   return report?.outcome === 'abandoned' && report.phase === 'ended';
 }
 
-/** Whether its migration has ended without an operator, because its machine was reverted. */
+/** Whether the member's migration ended without an operator, because its machine was reverted. */
 export function isErased({ report, details }: Member): boolean {
   return report?.phase === null && details.account?.abandon === undefined;
 }
 
-/** Whether an operator has abandoned its migration, which its machine may still have open. */
+/**
+ * Whether an operator has abandoned the member's migration. The machine's record may still have the
+ * migration open.
+ */
 export function isAbandoned({ stage, report }: Member): boolean {
   return stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report);
 }
 
-/** Whether its migration has ended without moving it, so only a new one can. */
+/**
+ * Whether the member's migration ended without moving the member. Only a new migration can move it
+ * then.
+ */
 export function isSpent(report: MemberReport | null): boolean {
   return report?.outcome === 'rolled-back' || isAdopted(report);
 }
@@ -196,7 +212,7 @@ export function isSoaking({ phase }: Pick<MemberReport, 'phase'>): boolean {
   return phase === 'soak' || phase === 'soak-validate' || phase === 'finalize';
 }
 
-/** The effect of its last migration, with the downtime of every attempt. */
+/** The effect of the member's last migration, with the downtime of every attempt. */
 export function memberEffect(member: Member): WithEffect {
   const { report, downtimes = {} } = member;
   const effect = migrationEffect(member);
@@ -209,7 +225,10 @@ export function memberEffect(member: Member): WithEffect {
   return totalEffect([{ effect }, all.length > 0 ? { effect: { downtimeMs } } : null]);
 }
 
-/** A new workflow of the migration lacks the results of the steps that an earlier one has run. */
+/**
+ * Combines the reported effect with the earlier effect, because a migration's new workflow lacks
+ * the results of the steps that an earlier workflow ran.
+ */
 export function migrationEffect({ report, earlierEffect = {} }: Member): Effect {
   const { pendingBytes, downtimeMs: earlierMs = 0, ...space } = earlierEffect;
   const { effect = {}, rollingBack, outcome } = report ?? {};

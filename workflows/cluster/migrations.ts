@@ -39,7 +39,9 @@ import {
 } from './state.ts';
 
 export class MemberMigrations extends Children<Order, ClusterState> {
-  /** Starts the member's migration, or requests a report from the running one. */
+  /**
+   * Starts the member's migration, or requests a report from the migration that is already running.
+   */
   async attach(member: Member): Promise<void> {
     const { rolloutId } = rolloutOf(this.state);
     const { contact, attempt } = member;
@@ -49,7 +51,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (await this.#start(member, migrationId)) {
       noteStarted(contact);
       if (hasRolledBackSince(member, attempt)) {
-        // If it had changed nothing, no record tells the new run that it has ended.
+        // A migration that changed nothing leaves no record, so the new workflow cannot know that
+        // the migration has ended.
         const reason = member.report?.reason ?? 'it has been rolled back already';
         return this.#sendTo(member, migrationId, { order: 'rollback', by: 'quorumshift', reason });
       }
@@ -59,7 +62,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
 
   /**
    * Requests one report from any running migration of the member, and continuous reports from the
-   * rollout's own.
+   * rollout's own migration.
    */
   async ask(member: Member, migrationId: string): Promise<void> {
     const { contact } = member;
@@ -70,14 +73,20 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     noteAsked(contact, isThere ? 'asked' : isOpen(member) ? 'lost' : 'heard');
   }
 
-  /** Whether a workflow runs for a member that has not begun here. It only sends a report. */
+  /**
+   * Whether a workflow runs for a member that this rollout has not begun. The signal only makes
+   * that workflow send a report.
+   */
   async hasOther(member: Member): Promise<boolean> {
     const { workflowId: asker } = workflowInfo();
     const request = { coordinator: null, migrationId: '', asker };
     return this.outbox.send(this.#workflowIdOf(member), coordinateSignal, request);
   }
 
-  /** Detaches the migration from the rollout. From now on its operators decide. */
+  /**
+   * Detaches the migration from the rollout. From then on, operators control the migration
+   * directly.
+   */
   async release(member: Member): Promise<void> {
     const { migrationId } = member;
     const asker = workflowInfo().workflowId;
@@ -98,7 +107,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     await this.outbox.send(groupLeaseWorkflowId(cluster), holderLeftSignal, { holder });
   }
 
-  /** @returns false when a migration of the replica runs already */
+  /** @returns false if a migration of the replica is already running */
   async #start(member: Member, migrationId: string): Promise<boolean> {
     const { state } = this;
     const rollout = rolloutOf(state);
@@ -146,8 +155,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   }
 
   /**
-   * Repeats the rollout's requests. A run that has just been started knows of no request, and its
-   * machine may not either.
+   * Repeats the rollout's requests to the member. A newly started workflow knows none of them, and
+   * its machine may not know them either.
    */
   #catchUp(member: Member): void {
     const { state } = this;
@@ -195,7 +204,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     return decisions.length === 0 ? {} : { decisions };
   }
 
-  /** Notes that its workflow was terminated. It is started again, and continues from the record. */
+  /**
+   * Records that the member's workflow was terminated. The rollout starts a new workflow, which
+   * continues from the record.
+   */
   #lose(member: Member, migrationId: string): void {
     if (member.migrationId !== migrationId || !isOpen(member)) return;
     noteLost(member.contact);
@@ -208,7 +220,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   }
 }
 
-/** Whether the attempt's last report has arrived, and no order to roll back would be repeated. */
+/**
+ * Whether the attempt has been rolled back in the meantime, and `#catchUp` would send no rollback
+ * order for it.
+ */
 function hasRolledBackSince(member: Member, attempt: number): boolean {
   if (member.attempt > attempt) return true;
   return member.report?.outcome === 'rolled-back' && member.back === null;

@@ -3,33 +3,27 @@
  * The workflow carries out the action and asks again, so each step that puts a member at risk is
  * based on a check of the group that is seconds old.
  *
- * rule                  applies when                     action                  stage
- * --------------------  -------------------------------  ----------------------  ------------
- * nextAction            abandoned, or the id is taken    end                     ended
- *                       the configuration is unread      read-rollout            preflight
- * toSettleInput         the store has answered           take-over               unchanged
- *                       a member is gone, or has joined  drop, amend             unchanged
- * toGiveUp              blocked before any member began  give-up                 preflight
- * untilVerified         only the store knows the input   await-store             preflight
- * toReach               a migration is silent or lost    attach                  unchanged
- * toFind                the members are not found yet    find-members            preflight
- * toEnd                 all members have ended           end, begin-second-step  ended
- * toBringBack           a stopped member can cut over    permit, roll-back       unchanged
- * toRollBack            a rollback was decided           roll-back               rolling-back
- * toFinalize            a finalize was decided           finalize                finalizing
- * toCheck               pending members are unchecked    preflight               preflight
- * toStop                a member failed or rolled back   handle-failure, wait    failed
- * toMove                a member moves or is pending     begin, permit           moving
- * untilUnsealed         a soaking server may be sealed   check-group             soaking
- * untilFinalizePassed   a gate holds back a finalize     wait                    finalizing
- * afterRefusedFinalize  a member would refuse it         finalize-again, wait    soaking
- * toSoak                otherwise                        end-soak, wait          soaking
+ * rule applies when action stage -------------------- -------------------------------
+ * ---------------------- ------------ nextAction abandoned, or the id is taken end ended the
+ * configuration is unread read-rollout preflight toSettleInput the store has answered take-over
+ * unchanged a member is gone, or has joined drop, amend unchanged toGiveUp blocked before any
+ * member began give-up preflight untilVerified only the store knows the input await-store preflight
+ * toReach a migration is silent or lost attach unchanged toFind the members are not found yet
+ * find-members preflight toEnd all members have ended end, begin-second-step ended toBringBack a
+ * stopped member can cut over permit, roll-back unchanged toRollBack a rollback was decided
+ * roll-back rolling-back toFinalize a finalize was decided finalize finalizing toCheck pending
+ * members are unchecked preflight preflight toStop a member failed or rolled back handle-failure,
+ * wait failed toMove a member moves or is pending begin, permit moving untilUnsealed a soaking
+ * server may be sealed check-group soaking untilFinalizePassed a gate holds back a finalize wait
+ * finalizing afterRefusedFinalize a member would refuse it finalize-again, wait soaking toSoak
+ * otherwise end-soak, wait soaking
  *
  * These are the main actions and the usual stages; `stageOf` (state.ts) derives the stage. Before a
- * member is put at risk, group-risk.ts adds `check-group` and `transfer`, and gates.ts its waits.
+ * member is put at risk, group-risk.ts adds `check-group` and `transfer`, and gates.ts adds the
+ * waits for gates.
  *
  * The rules ask held.ts whether a pause, a freeze or a closed window delays their action. The
- * failure policy applies under any of them, and so do rollbacks at a deadline or a window's end.
+ * failure policy applies during all three, and so do rollbacks at a deadline or a window's end.
  *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
@@ -87,7 +81,8 @@ import { whileLeaderIsDue } from './step-downs.ts';
 import { untilUnsealed } from './unsealing.ts';
 
 /**
- * When silent members are asked whether their workflows still run: at first, later, and when idle.
+ * How long a member may be silent before the rollout asks whether its workflow still runs. The
+ * three limits apply right after a query, during a migration, and while the member is idle.
  */
 const answerMs = 5_000;
 const silenceMs = 10 * 60_000;
@@ -99,9 +94,10 @@ const idleSilenceMs = 60 * 60_000;
 const firstAskMs = 1_000;
 const longestAskMs = 60_000;
 
-/** When the next action may change even without any news. */
+/** The next time at which the next action may change even without any news. */
 export function alarmMs(state: ClusterState, nowMs: number): number {
-  // Under `detach` the end of a window counts for a member that waits for something else.
+  // With `atWindowEnd: detach`, the end of a window also affects a member that waits for something
+  // else.
   const times = [deadlineMsOf(state), giveUpMs(state), state.window?.untilMs ?? Infinity];
   const silences = membersToReach(state).map(silentUntilMs);
   return Math.min(...times.filter((ms) => ms > nowMs), ...silences);
@@ -146,8 +142,9 @@ function toSettleInput(state: ClusterState): ClusterAction | null {
 }
 
 /**
- * Without the store, only an open record can show that this input is the rollout's. Without such a
- * record no node is down, so the members that have ended are asked once the store has answered.
+ * Waits for the store if the input cannot be verified otherwise. Without the store, only an open
+ * record can show that this input belongs to the rollout. If there is no such record, no node is
+ * down, so the members that have ended can be queried after the store has answered.
  */
 function untilVerified(state: ClusterState): ClusterAction | null {
   if (state.storing.stage !== 'reading') return null;
@@ -177,8 +174,8 @@ function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
 
 /**
  * Whether a failed member is left alone. A new run of a failed member would retry its step,
- * although the fleet has given the cluster's slot away. It is therefore started only after a
- * resume, or for a rollback.
+ * although the fleet has given the cluster's slot away. Such a run is therefore started only after
+ * a resume, or for a rollback.
  */
 function isLeftFailed(state: ClusterState, { stage, back, report }: Member): boolean {
   const needsSlot = state.fleet.coordinator !== null;
@@ -194,7 +191,9 @@ function membersToReach(state: ClusterState): Member[] {
   return state.members.filter((one) => isOpen(one) && !isLeftFailed(state, one));
 }
 
-/** When a member is to be asked again whether its migration still runs; Infinity: never. */
+/**
+ * The time at which to ask the member again whether its migration still runs; Infinity for never.
+ */
 function silentUntilMs(member: Member): number {
   const { contact, stage, foreign } = member;
   if (contact.state === 'lost') return 0;
@@ -222,9 +221,10 @@ function toFind(state: ClusterState, { hasAsked, away }: Finding, nowMs: number)
   if (!hasAsked) return { do: 'find-members' };
   const silent = state.members
     .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
-    // A last report may come before the server has confirmed the question.
+    // A member's final report may arrive before the server has confirmed the signal that asked for
+    // it.
     .filter((one) => one.report === null || isOpen(one))
-    // So may that of a failure, and such a member is not asked again.
+    // The report of a failure may also arrive early, and a failed member is not asked again.
     .filter((one) => !isLeftFailed(state, one));
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the earlier migrations have not reported yet';
@@ -245,7 +245,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
     return { do: 'begin-second-step' };
   }
   if (finalized.length === members.length) return { do: 'end', outcome: 'finalized' };
-  // A member that has reached the second step has had its storage migrated for good.
+  // A member that has reached the second step has had its storage migrated permanently.
   const isMovedInPart = isStaged && members.some(({ step }) => step === 'binary');
   const isPartly = !finalized.every(isSpared) || isMovedInPart;
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
@@ -287,7 +287,10 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
 }
 
-/** A member does not report each step, so it may be down from its permission to its soak. */
+/**
+ * Whether the member's node may be down. A member does not report each step, so the node may be
+ * down at any time between its permission and its soak.
+ */
 function mayBeDown(member: Member, nowMs: number): boolean {
   const { report } = member;
   const { granted } = member.ordered;
@@ -295,7 +298,7 @@ function mayBeDown(member: Member, nowMs: number): boolean {
   return !candidateOf(member).staysUp && (report?.phase != null || isPermitted);
 }
 
-/** Runs the preflight of all pending members before one begins. */
+/** Runs the preflight of all pending members before any of them begins. */
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   if (waitsForSlot(state, nowMs)) return withoutSlot;
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
@@ -326,7 +329,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const beginning = state.members.find(isBeginning);
   if (beginning !== undefined) return untilBegun(state, beginning, nowMs);
   const all = membersAt(state, 'moving');
-  // A member that begins again may meet one in progress, and only one of them has the group's lock.
+  // A member that begins again may overlap with a member in progress, and only one of the two holds
+  // the group's lock.
   const isContested = all.some(({ record }) => record.wasReverted);
   const moving =
     all.find(({ report }) => isContested && report?.waiting?.kind !== 'lease') ?? all[0];
@@ -362,9 +366,9 @@ function isApprovedAtStop(state: ClusterState, member: Member): boolean {
 }
 
 /**
- * Whether the end of a window rolls the member in progress back, to begin again in the next one.
+ * Whether the end of a window rolls the member in progress back, to begin again in the next window.
  * `restart` does that to a stopped member that has not been cut over, so that it serves on its
- * source meanwhile, and `detach` also to a live one. With `hold`, a stopped member stays down.
+ * source meanwhile, and `detach` also to a live member. With `hold`, a stopped member stays down.
  */
 function endsWithWindow({ atWindowEnd, windows }: RolloutPolicy, member: Member): boolean {
   if (windows.length === 0 || atWindowEnd === 'hold') return false;
@@ -432,7 +436,10 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   );
 }
 
-/** Null instead of a wait for a slot or a person, if the member's node is down (AVAIL-5). */
+/**
+ * Returns `wait`, which is for a slot or a person, only while the member's node is up. Returns null
+ * if the node is down (AVAIL-5).
+ */
 function whileUp(
   state: ClusterState,
   member: Member,
@@ -445,14 +452,17 @@ function whileUp(
   return unlessFoundDown(state, member, { ...wait, untilMs }, nowMs);
 }
 
-/** A member that was found stopped waits for nobody, and proves no approval. */
+/**
+ * Rolls back a member that is stopped without an approval. A stopped node must not wait for a
+ * person, and finding the node stopped does not prove that somebody approved.
+ */
 function toRestartUnapproved(
   state: ClusterState,
   member: Member,
   nowMs: number,
 ): ClusterAction | null {
   const isFound = awaitsCutoverDown(member) && member.ordered.granted === null;
-  // An approval counts once its line is stored.
+  // An approval counts only once its audit line is stored.
   const isOnItsWay =
     state.log.problem === null &&
     state.log.lines.some(({ request }) => request?.name === 'approve');

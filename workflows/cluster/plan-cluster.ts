@@ -37,7 +37,7 @@ export interface ClusterPlan extends WithFreezes {
   readonly warnings?: readonly { readonly member: string; readonly reason: string }[];
 }
 
-/** What the daily check receives. */
+/** The plan with the additional fields that the daily check receives. */
 export interface SurveyedPlan extends ClusterPlan {
   readonly members: readonly (MemberPlan & Pick<PreflightAnswer, 'isSurveyed' | 'usage'>)[];
   readonly survey?: {
@@ -58,7 +58,8 @@ export async function planCluster(
   scope: PreflightScope = {},
 ): Promise<SurveyedPlan> {
   const isSigned = typeof scope.orderKey === 'string';
-  // Together, because each of them waits ten seconds for a silent machine.
+  // Run the checks in parallel, because each check waits ten seconds for a machine that does not
+  // answer.
   const [group, ...plans] = await Promise.all([
     checkGroup(rollout, { isSigned }),
     ...rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
@@ -82,7 +83,7 @@ export async function planCluster(
   return { order, refusals, members, warnings, ...surveyed };
 }
 
-/** The findings about gates are given once, with the first member that would be migrated. */
+/** Adds the findings about gates to the plan of the first member that would be migrated. */
 async function withGates(
   { cluster, members: specs, policy }: ClusterRollout,
   plans: readonly MemberPlan[],
@@ -126,7 +127,10 @@ export function heldDown(
     .map(({ member }) => ({ member, reason }));
 }
 
-/** Settings that are valid, but probably not meant. They are given once, with the first member. */
+/**
+ * Warns about settings that are valid, but probably unintended. The warnings are attached to the
+ * first member.
+ */
 export function policyWarnings({
   policy,
   members,

@@ -21,7 +21,10 @@ import { endPreflight, requirePreflight, type Reason } from './parts/stages.ts';
 import { planMember } from './plan-cluster.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
 
-/** The checks read the whole log, so a refusal is not checked again any sooner. */
+/**
+ * The delay before a refused preflight is repeated. It is long, because the checks read the whole
+ * log.
+ */
 const refusedMs = 2 * 60_000;
 
 /**
@@ -44,7 +47,7 @@ export async function preflight(
     membersAt(state, 'pending').map((member) => planOf(state, member)),
   );
   const gates = await checkGates({ names: unpassedGates(state), subject: null });
-  // A store worker that is down is no reason to fail, because each gate then waits for it.
+  // A store worker that is down is no reason to fail, because each gate then waits for that worker.
   const undefinedGates = gates.filter(({ id }) => id === 'undefined-gate').map(problemText);
   const problems = [...undefinedGates, ...plans.flatMap((plan) => plan.problems)];
   if (problems.length === 0) {
@@ -62,7 +65,7 @@ export async function preflight(
     const remedy = 'start the agents, or the storage hosts, of these machines';
     return checkLater(state, { kind: 'host-unreachable', reason, remedy });
   }
-  // A request that arrived while the machines were queried may have fixed it.
+  // A request that arrived while the machines were queried may have fixed the problem.
   if (state.news !== seen) return;
   if (rolloutOf(state).policy.skipBlockedAfterSeconds !== undefined && isUntouched(state)) {
     const remedy = 'fix the listed problems; otherwise this rollout skips the cluster';

@@ -1,6 +1,6 @@
 /**
- * The one problem of a cluster that a notification names (OPS-18). The rollout speaks for its
- * members and for its fleet, because only it can ask the whole group.
+ * Chooses the one problem of a cluster that a notification names (OPS-18). The rollout notifies on
+ * behalf of its members and its fleet, because only the rollout can query the whole group.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
@@ -43,7 +43,7 @@ export function reportProblems(state: ClusterState): void {
         state.members.map((one) => [one.stage, stopOf(one)?.isDown, !one.report?.soakProblem]),
         state.departed.search?.silent,
       ]),
-    // A pause hides other waits, such as that of a member which an interrupted run left down.
+    // A pause hides other waits, such as the wait of a member that an interrupted run left down.
     mayHaveStoppedServer: () =>
       isHeld(state) || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
@@ -77,7 +77,10 @@ function problemOf(state: ClusterState): RunProblem | null {
   };
 }
 
-/** A pause that was notified and lifted stays on display until the members have moved on. */
+/**
+ * Whether a notified pause may have been lifted. A lifted pause is still shown until the members
+ * have continued.
+ */
 function mayBeLifted(state: ClusterState): boolean {
   const { members, notices } = state;
   const stands = isHeld(state) || members.some(hasOwnHold);
@@ -132,7 +135,10 @@ function failureOf(state: ClusterState): RunProblem | null {
   };
 }
 
-/** A migration that was started again reports no rollback until it has read its record. */
+/**
+ * Whether a member that is rolling back was restarted. Its new workflow reports no rollback until
+ * it has read its record.
+ */
 function rereadsRollback(member: Member): boolean {
   return isOpen(member) && member.turn.is === 'back' && member.report?.phase === null;
 }
@@ -146,7 +152,10 @@ function runsAgainUnasked({ stage, reason, report, failure }: Member): boolean {
   return stage === 'moving' && report?.phase === null && hasFailedBefore;
 }
 
-/** The rollout's wait shows that only after its next decision. */
+/**
+ * Whether the member failed during its rollback. The rollout's wait shows that failure only after
+ * the loop's next decision.
+ */
 function hasFailedInRollback({ back, report }: Member): boolean {
   return back?.sentMs != null && report?.failed === true;
 }
@@ -155,7 +164,7 @@ function needsRepair(member: Member): boolean {
   return isOpen(member) && needsOperator.includes(member.report?.waiting?.kind ?? '');
 }
 
-/** Whether it is rolling back, or the failure policy may be about to order that. */
+/** Whether the member is rolling back, or the failure policy may be about to order a rollback. */
 function isSettling(member: Member): boolean {
   if (!isOpen(member)) return false;
   if (!member.failure.isHandled && member.back === null) return true;

@@ -15,7 +15,10 @@ export interface LineLog {
   add(line: AuditEntry): void;
 }
 
-/** The number of checks within `skipReplacedAfterSeconds`. All must find the member replaced. */
+/**
+ * The number of checks within `skipReplacedAfterSeconds`. Every check must find the member
+ * replaced.
+ */
 const checks = 4;
 
 function patienceMsOf(state: ClusterState): number {

@@ -1,4 +1,4 @@
-/** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
+/** Reports a rollout's state to its fleet after each change that matters to the fleet. */
 import type { Account } from '../../core/situation/answers.ts';
 import { without } from '../../core/without.ts';
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
@@ -60,8 +60,9 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
 }
 
 /**
- * Whether it has failed, and a resume waits for its line in the audit log. The fleet would mistake
- * a report for another failure, and give away the slot that it has just given.
+ * Whether the rollout has failed, and a resume is waiting for its audit line. The fleet would
+ * mistake a report at this moment for another failure, and would take back the slot that it has
+ * just given.
  */
 function isAboutToRetry(state: ClusterState): boolean {
   const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');
@@ -69,7 +70,10 @@ function isAboutToRetry(state: ClusterState): boolean {
   return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
 }
 
-/** The fleet would mistake an earlier refusal for the answer to its order. */
+/**
+ * Whether a finalize is waiting for its audit line while an earlier refusal is still in the state.
+ * The fleet would mistake that refusal for the answer to its order.
+ */
 function isAboutToFinalize({ log, finalizing }: ClusterState): boolean {
   const isOrdered = log.lines.some(({ request }) => request?.name === 'complete');
   return isOrdered && finalizing.refusal !== undefined;
@@ -99,11 +103,13 @@ function forFleet(accounts: readonly Account[]): Account[] {
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');
-  // A resumed fleet would otherwise keep an account for every member of thousands of clusters.
+  // The brief search for members adds no accounts, or a resumed fleet would keep an account for
+  // every member of thousands of clusters.
   const { lifecycle } = state.stages;
   const isBriefSearch = lifecycle.is === 'finding' && lifecycle.away.length === 0;
   const rollback = rollbackOf(state);
-  // A fleet forgets the machines of a soaking cluster, whose rollback occupies them again.
+  // A fleet forgets the machines of a soaking cluster, but needs them again to give the cluster a
+  // slot for a rollback.
   const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended || rollback !== null;
   const decisions = state.decisions.filter(({ subject }) => subject === state.fleet.coordinator);
   return {

@@ -1,4 +1,4 @@
-/** The requests that operators and the rollout's fleet may send to it. */
+/** The requests that operators and the fleet may send to a cluster's rollout. */
 import { decisionOf, isByPerson, liftOf } from '../../core/decisions/decision.ts';
 import { standingOf } from '../../core/decisions/ledger.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
@@ -84,12 +84,13 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       sendToAll(state, needsResume, { order: 'resume', by });
       const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
-        // Only a resume that names the abandon undoes it, and that comes as `continuePart`.
+        // An abandon is undone only by a resume that names it. Such a resume arrives as
+        // `continuePart`.
         if (hasOwnHold(member) || (isAbandoned(member) && !isErased(member))) continue;
         // The member's machine may have refused the signed order to finalize, and would refuse it
         // again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);
-        // The storage that was adopted may be its target already.
+        // The adopted storage may already be the member's target.
         if (isAdopted(member.report)) requirePreflight(state);
         if (retried.includes(member)) continueMember(member);
       }
@@ -229,14 +230,15 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 };
 
 /**
- * Repeats a preflight early. One that has failed waits for a resume, because it would otherwise
- * begin to stop members unasked, and without a slot in its fleet.
+ * Repeats the preflight early, unless it has failed. A failed preflight waits for a resume, because
+ * the rollout would otherwise begin to stop members without a request, and without a slot in its
+ * fleet.
  */
 function checkAgain(state: ClusterState): void {
   if (state.stages.preflight.is !== 'failed') repeatPreflight(state);
 }
 
-/** Whether it has begun or is about to, unless another migration owns it. */
+/** Whether the member has begun or is about to begin, unless another migration owns the replica. */
 function isUnderWay(member: Member): boolean {
   return member.stage === 'moving' || (isBeginning(member) && member.foreign === null);
 }

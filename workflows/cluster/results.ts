@@ -53,7 +53,8 @@ export function allFound(state: ClusterState): void {
 
 /** Handles a member's signal: its report, and the details that come with it. */
 export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
-  // No member is known before the pinned configuration is read. Each is asked later.
+  // No member is known before the pinned configuration is read. Each member is asked for a report
+  // later.
   if (state.rollout === null) return;
   const { cancelledMs, isRescued, isRestarted, inputDigest, lastSeen: _seen, ...rest } = sent;
   const {
@@ -75,7 +76,10 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
   receiveDetails(state, { ...sent, ...report });
 }
 
-/** An operator's pause has overtaken the rollout's resume, so the member's failure stands. */
+/**
+ * Keeps the member's failure if an operator's pause reached the member before the rollout's resume
+ * did.
+ */
 function receiveOvertakenResume(state: ClusterState, sent: SentMemberReport): void {
   const member = memberNamed(state, sent.member);
   if (member?.failure.resumedMs === undefined || member.failure.resumedMs !== sent.waiting?.sinceMs)
@@ -84,7 +88,10 @@ function receiveOvertakenResume(state: ClusterState, sent: SentMemberReport): vo
   if (isHeld && sent.seq > (member.report?.seq ?? 0)) forgetResume(member);
 }
 
-/** Runs after the report itself, and changes nothing if that was outdated. */
+/**
+ * Applies the details that came with a report. Runs after the report is applied, and does nothing
+ * if the report was outdated.
+ */
 export function receiveDetails(state: ClusterState, report: SentMemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.report?.seq !== report.seq) return;
@@ -107,7 +114,7 @@ export function receiveMark(state: ClusterState, report: MemberReport, marked: M
   if (member === undefined) return;
   const isReverted = report.waiting?.code === 'record.reverted';
   noteLastSeen(member, marked, isReverted);
-  // A finalize that was decided before must not cut its new soak short.
+  // A finalize that was decided before the revert must not cut the member's new soak short.
   if (isReverted) withdrawFinalize(member);
 }
 
@@ -139,17 +146,17 @@ export function receiveReport(state: ClusterState, report: MemberReport, nowMs: 
   const runs = report.outcome === null && !report.failed;
   // A migration that the binding record shows as ended runs again only to report its outcome.
   const isEnding = contact.awaitsOutcome && report.migrationId === member.migrationId;
-  // A start that was sent before the last report arrived reruns an ended migration, which only
-  // repeats its outcome.
+  // A start that was sent before the final report arrived runs an ended migration again. That run
+  // only repeats the outcome.
   const isSpent = earlier !== null && isBefore(earlier, member);
   const isAdopted = isUnknown && runs && earlier !== null && !isSpent && !isEnding;
   if (isAdopted) {
     adoptMigration(member, { ...earlier, migrationId: report.migrationId });
-    // Its record names the previous migration, which has ended.
+    // The member's record still names the previous migration, which has ended.
     awaitOnlyOutcome(member.contact, false);
   }
-  // It was started again and has not read its record yet, so a permission that it got meanwhile is
-  // lost.
+  // The migration was restarted and has not read its record yet, so any permission that it received
+  // in the meantime is lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
   if (isStartedAgain) forgetPermission(member);
   const moved = lastCutover(state);
@@ -185,7 +192,7 @@ export function receiveRescue(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.back !== null) return;
   const isRunning = report.outcome === null && !report.failed;
-  // The report may be the first that a new workflow hears of the migration.
+  // This may be the first report that a new workflow of the rollout receives from the migration.
   const isOurs =
     member.stage === 'pending' && member.attempt === 1 && isRunning && !areFound(state)
       ? memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId) !== null
@@ -208,7 +215,7 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
   if (member.back !== null) endRollback(state, member);
 }
 
-/** The cancel of a member's rollback also ends the cluster's, of which it was a part. */
+/** Cancelling a member's rollback also ends the cluster's rollback that included the member. */
 function endRollback(state: ClusterState, member: Member): void {
   const subjects = [state.subject, memberSubject(state, member)];
   stopRollback(state, member);

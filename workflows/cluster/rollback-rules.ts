@@ -19,7 +19,8 @@ import {
 import { decisionAbout, goingBack, isPausedFor, membersAt, type ClusterState } from './state.ts';
 
 /**
- * One at a time, the newest first. A member in progress rolls back before a member that is serving.
+ * Rolls members back one at a time, the most recently cut over first. A member in progress rolls
+ * back before a member that is serving.
  */
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const queue = goingBack(state);
@@ -29,17 +30,17 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   if (action?.do !== 'wait' || action === paused || action === withoutSlot) return action;
   // An order that has had no effect is resent, even if it is not that member's turn.
   const others = begun.filter((one) => one !== first).map((one) => inTurn(state, one, nowMs));
-  // The holder of the lock may need an operator, and then that is what the rollout waits for.
+  // If the member that holds the group's lock needs an operator, show that as the rollout's wait.
   const cause = first?.report?.waiting?.kind === 'lease' ? untilRepaired(state, first) : null;
   const wait = cause?.do === 'wait' ? { ...action, waiting: cause.waiting } : action;
   return others.find((one) => one?.do !== 'wait') ?? outOfTurn(state, wait, nowMs);
 }
 
 /**
- * The member whose turn it is may wait for health that only the rollback of another one restores
- * (AVAIL-2). A member that does not vote therefore rolls back at once, and an unhealthy one that
- * the group can spare does so if nothing else moves. Its migration checks that again, under the
- * group's lock.
+ * Lets a member roll back out of turn. The member whose turn it is may be waiting for a healthy
+ * group, which only another member's rollback restores (AVAIL-2). A member that does not vote
+ * therefore rolls back at once. An unhealthy member that the group can spare rolls back if no other
+ * member is making progress. The member's migration repeats this check under the group's lock.
  */
 function outOfTurn(
   state: ClusterState,
@@ -130,12 +131,15 @@ function isStuck(state: ClusterState, member: Member, nowMs: number): boolean {
   const isOverdue = nowMs >= back.sentMs + sendAgainMs;
   const { kind = '', sinceMs = 0 } = report?.waiting ?? {};
   if (!needsOperator.includes(kind)) return isOverdue && !isGoingBack(member);
-  // A step forward may have failed while the order was on its way.
+  // A forward step may have failed while the rollback order was in transit.
   const mayLackOrder = report?.rollingBack === false;
   return isOverdue || (sinceMs >= back.sentMs && !mayLackOrder);
 }
 
-/** The order is resent after a while, because a member ignores an order that is not legal yet. */
+/**
+ * Orders a member to roll back, or waits for the rollback. The order is resent after a while,
+ * because a member ignores an order that is not legal yet.
+ */
 export function goBack(
   member: Member,
   { next, reason, by = 'quorumshift' }: Pick<Rollback, 'next' | 'reason'> & { by?: string },

@@ -1,4 +1,7 @@
-/** Marks members for a rollback, or withdraws that. rollback-rules.ts decides when each goes. */
+/**
+ * Marks members for a rollback, or withdraws the mark. rollback-rules.ts decides when each member
+ * rolls back.
+ */
 import { retryAfterEnd } from './member/failure.ts';
 import {
   cancelRollback,
@@ -17,7 +20,10 @@ import {
 } from './parts/stages.ts';
 import { decisionAbout, lastCutover, type ClusterState } from './state.ts';
 
-/** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
+/**
+ * Rolls back the named member. If `name` is null, rolls back every member that can be rolled back,
+ * and skips the members that have not begun.
+ */
 export function rollBack(
   state: ClusterState,
   name: string | null,
@@ -31,7 +37,7 @@ export function rollBack(
   const back: Rollback = { ...decision, next: 'out', sentMs: null };
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
-    // An earlier resume must not restart it once it has rolled back.
+    // An earlier resume must not restart the member once it has rolled back.
     if (isMeant) retryAfterEnd(member, false);
     const position = lastCutover(state) + 1;
     if (isMeant) rollBackMember(member, ownRollback(state, member, back), position);
@@ -56,7 +62,8 @@ function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollb
 export function stopRollback(state: ClusterState, member: Member): void {
   cancelRollback(member);
   turnForward(state);
-  // Nobody has named a person's rollback of another member.
+  // Keep a person's rollback of another member, because the cancellation did not name that
+  // decision.
   for (const other of state.members)
     if (decisionAbout(state, other, 'rolled-back') === undefined) withdrawRollback(other);
 }

@@ -55,7 +55,7 @@ import {
 } from './state.ts';
 import { clusterStatus } from './status.ts';
 
-/** These move nothing forward, so they do not wait for the audit log. */
+/** These requests move no member forward, so they do not wait for the audit log. */
 const atOnce: readonly (keyof ClusterRequests)[] = [
   'pause',
   'allow',
@@ -64,7 +64,7 @@ const atOnce: readonly (keyof ClusterRequests)[] = [
   'abandon',
 ];
 
-/** Applies a request whose audit line is durable, or need not be. */
+/** Applies a request whose audit line is durable, or that does not have to wait for its line. */
 export function applyLogged(state: ClusterState, request: PendingRequest<ClusterRequests>): void {
   const { name, given } = request;
   const member = name === 'rollback' ? memberNamed(state, given.member ?? '') : undefined;
@@ -107,7 +107,8 @@ function signalsOf(state: ClusterState, log: ClusterLog): SignalHandler[] {
 
 /** @param isStored whether the control store has the present decisions */
 export function serveCluster(state: ClusterState, log: ClusterLog, isStored = () => true): void {
-  // These requests are newer than what the store has.
+  // These requests are newer than the stored state, so they are applied after the store has been
+  // read.
   if (!needsStore(state)) repeatRequests(state, log);
   serveSignals(state, signalsOf(state, log), () => cancelCluster(state, log));
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
@@ -178,7 +179,7 @@ function withArrivalState(
   request: PendingRequest<ClusterRequests>,
 ): typeof request {
   const { name, given } = request;
-  // A fleet's order ends or passes no hold.
+  // A fleet's order neither ends a hold nor overrides a hold.
   if ('order' in given) return request;
   if (name === 'rollback') return { name, given: { ...given, passes: idsOf(runHolds(state)) } };
   if (name !== 'resume') return request;
@@ -200,10 +201,11 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   oweReport(state, order.slotMs);
   state.news += 1;
   if (isOver(state) || order.order === 'decide' || !isNew(state, order)) return;
-  // A fleet repeats the approval of its wave, which was given for other members.
+  // Ignore the repeated approval of the fleet's wave, because it was given before the members
+  // changed.
   if (order.order === 'approve' && state.fleet.isAmended) return;
-  // A resume for a lost slot was sent to end a pause, before the fleet learned of the failure. A
-  // resume that is meant as a retry carries a new slot.
+  // A resume that names a lost slot was sent to end a pause, before the fleet learned of the
+  // failure. A resume that is meant as a retry carries a new slot.
   const lacksSlot = state.fleet.lostSlotMs === state.fleet.slotMs;
   if (order.order === 'resume' && lacksSlot) return;
   if (order.order === 'resume' && order.needsSlot === true) requireSlot(state);

@@ -1,4 +1,4 @@
-/** What a cluster's status, its notifications and Temporal's lists show. */
+/** Publishes a cluster's state in its status, its notifications and Temporal's lists. */
 import { workflowInfo } from '@temporalio/workflow';
 
 import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
@@ -43,7 +43,7 @@ export function show(state: ClusterState, action: ClusterAction, nowMs: number):
   showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
 }
 
-/** @returns whether the present event has been notified */
+/** @returns a function that tells whether the current event's notification has been sent */
 export function notifyAbout(state: ClusterState): () => boolean {
   const event = (): NoticeEvent | null => {
     const [outcome, reason] = [outcomeOf(state), endReasonOf(state)];

@@ -1,6 +1,7 @@
 /**
- * The state of a cluster rollout. It is plain JSON, and checkpoint.ts says which of it outlives
- * the workflow. Any file may read it, but each part is changed only by the file of its type.
+ * The state of a cluster rollout. It is plain JSON, and checkpoint.ts says which parts outlive the
+ * workflow. Any file may read the state, but each part is changed only by the file that declares
+ * the part's type.
  */
 import type { Decision, StandingKind } from '../../core/decisions/decision.ts';
 import { standingOf, type Ledger } from '../../core/decisions/ledger.ts';
@@ -50,21 +51,27 @@ export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 /** The payload of each update apart from its requester, by update name. */
 export interface ClusterRequests {
   pause: object;
-  /** Ends a pause, and retries what failed, as a new migration if the old one has ended. */
+  /**
+   * Ends a pause, and retries the failed members. A member whose migration has ended gets a new
+   * migration.
+   */
   resume: Lifting & {
-    /** Its second step begins without a slot of its fleet. */
+    /** The cluster's second step begins without waiting for a slot from its fleet. */
     readonly takesSlot?: boolean;
   };
-  /** Starts the workflow of this member again, if it has none. */
+  /** Restarts this member's workflow if it is not running. */
   continuePart: { readonly part: string } & Pick<Lifting, 'lift'>;
   approve: object;
   allow: Allowance;
   /** Lets the run pass this gate from now on. */
   passGate: PassRequest;
   throttle: { readonly bytesPerSecond: number | null };
-  /** Leaves the member where it is. It must not be in progress, or must have left its group. */
+  /** Skips the member. The member must not be in progress, or must have left its group. */
   skip: { readonly member: string; readonly departed?: boolean };
-  /** One member, or (null) all that have moved, the newest first. */
+  /**
+   * Rolls back one member. If `member` is null, rolls back all members that have moved, the newest
+   * first.
+   */
   rollback: Passing & {
     readonly member: string | null;
     readonly reason: string;
@@ -83,20 +90,23 @@ export class ClusterState {
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   readonly startedMs: number;
-  /** Any file raises it to wake the loop, after a change that may affect the next action. */
+  /**
+   * A counter that any file increments to wake the loop, after a change that may affect the next
+   * action.
+   */
   news = 0;
 
-  // Changed in this file.
+  // Only this file changes the following fields.
   readonly rollout: ClusterRollout | null = null;
   readonly members: readonly Member[] = [];
   /** The wait that a status shows. */
   readonly waiting: RolloutWaiting | null = null;
   readonly window: WindowState | null = null;
 
-  /** Changed in decisions.ts. */
+  /** Only decisions.ts changes the ledger. */
   decisions: Ledger = [];
 
-  // Changed in parts/.
+  // Only the files in parts/ change the following fields.
   readonly stages: Readonly<Stages> = new Stages();
   readonly controls: Readonly<Controls>;
   readonly checks: Readonly<Checks> = new Checks();
@@ -108,17 +118,17 @@ export class ClusterState {
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
 
-  // Changed in shared/, as in a fleet.
+  // Only the files in shared/ change the following fields, which a fleet has too.
   readonly storing: Readonly<Storing> = { stage: 'reading', version: 0 };
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   readonly freezes: Readonly<Freezes> = new Freezes();
   readonly gates: Readonly<Gates> = new Gates();
-  /** What has been notified. */
+  /** The notifications that have been sent. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
     events: {},
     problem: { members: [], remedy: '', atMs: 0 },
   };
-  /** To be sent to members, oldest first (shared/children.ts). */
+  /** The orders that still have to be sent to members, oldest first (shared/children.ts). */
   readonly orders: readonly { readonly to: string; readonly order: Order }[] = [];
   /** The ids of the latest requests, to recognize retries (shared/requests.ts). */
   readonly operationIds: readonly string[];
@@ -137,7 +147,7 @@ export class ClusterState {
     if (rollout.kind === 'given') takeRollout(this, rollout.input);
   }
 
-  /** Its workflow id. */
+  /** The rollout's workflow id. */
   get subject(): string {
     return clusterWorkflowId(clusterNameOf(this));
   }
@@ -153,7 +163,7 @@ export function takeRollout(state: Own, rollout: ClusterRollout): void {
   takePolicy(state, rollout);
 }
 
-/** Takes what the previous workflow has found. */
+/** Restores the state that the previous workflow has passed on beside the checkpoint. */
 export function takeFound(state: Own, found: Partial<ClusterState>): void {
   Object.assign(state, found);
 }
@@ -181,7 +191,7 @@ export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRo
   return rollout;
 }
 
-/** The terms of its members, for which the rollout applies the safeguards itself. */
+/** The site terms for the members. They omit the safeguards, which the rollout applies itself. */
 export function siteTermsOf(state: ClusterState): SiteTerms {
   const { safeguards: _own, ...terms } = addOverrides(
     state.controls,
@@ -223,7 +233,7 @@ export function memberNamed(state: ClusterState, name: string): Member | undefin
   return state.members.find(({ spec }) => spec.member === name);
 }
 
-/** The earlier of its own deadline and its fleet's; Infinity if it has none. */
+/** The earlier of the cluster's deadline and its fleet's deadline; Infinity if there is neither. */
 export function deadlineMsOf({ rollout, startedMs, request }: ClusterState): number {
   const seconds = rollout?.policy.deadlineSeconds ?? null;
   const own = seconds === null ? Infinity : startedMs + seconds * 1000;
@@ -234,7 +244,9 @@ export function lacksSlot(state: ClusterState, nowMs: number): boolean {
   return state.fleet.needsSlot && state.fleet.coordinator !== null && nowMs < deadlineMsOf(state);
 }
 
-/** Whether it lacks a slot, and has no migration to attend to meanwhile. */
+/**
+ * Whether the cluster lacks a slot, and has no open or failed migration to handle in the meantime.
+ */
 export function waitsForSlot(state: ClusterState, nowMs: number): boolean {
   const isBusy = (one: Member): boolean => isOpen(one) || one.stage === 'failed';
   return lacksSlot(state, nowMs) && !state.members.some(isBusy);
@@ -245,7 +257,10 @@ export function lastCutover({ members }: ClusterState): number {
   return Math.max(0, ...members.map(({ movedAs }) => movedAs ?? 0));
 }
 
-/** Members that are rolled back for good, in their order: the newest first. */
+/**
+ * The members that are to roll back without a retry, in the order of their rollbacks, the newest
+ * first.
+ */
 export function goingBack(state: ClusterState): Member[] {
   return membersAt(state, 'moving', 'soaking', 'failed')
     .filter(({ back }) => back?.next === 'out')
@@ -282,7 +297,7 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   const isFinding = !areFound(state);
   const goesOn = isFinding || undecided.every(isRetrying);
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
-  // A member's report of its soak may cross the order to roll back and begin again.
+  // A member may report its soak while the order to roll back and begin again is in transit.
   const beginsAgain = membersAt(state, 'soaking').some(({ back }) => back?.next === 'again');
   if (isMoving || beginsAgain || membersAt(state, 'pending').length > 0) return 'moving';
   return haveAllEnded(state) ? 'finalizing' : 'soaking';
@@ -303,7 +318,10 @@ export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
   return givenUp.length === 0 ? {} : { givenUp };
 }
 
-/** The members that a resume retries. During a rollback, those that have rolled back are not. */
+/**
+ * The members that a resume retries. During a rollback, a member that has rolled back is not
+ * retried.
+ */
 export function retriedByResume(state: ClusterState): Member[] {
   const back = goingBack(state);
   const isAboutToEnd = rollsBackAll(state);
@@ -316,7 +334,7 @@ export function retriedByResume(state: ClusterState): Member[] {
   });
 }
 
-/** The member that has sent the report, unless that is outdated. */
+/** The member that sent the report; undefined if the report is outdated. */
 export function lastReporter(
   state: ClusterState,
   { member: name, migrationId, seq }: MemberReport,
@@ -341,7 +359,10 @@ export function decisionAbout<Kind extends StandingKind>(
   return standingOf(state.decisions, kind, memberSubject(state, member));
 }
 
-/** A person's rollback of the member that has ended. Only a resume that names it undoes it. */
+/**
+ * A person's decision to roll back the member, once that rollback has ended. Only a resume that
+ * names the decision undoes it.
+ */
 export function lastingRollback(state: ClusterState, member: Member): Decision | undefined {
   const isBack = member.stage === 'rolled-back' || member.report?.outcome === 'rolled-back';
   const isLeft = isBack && member.stage !== 'skipped' && !rollsBackAll(state);
@@ -356,7 +377,7 @@ export function isFleetRollback({ kind, subject }: Decision): boolean {
   return kind === 'rolled-back' && subject.startsWith('fleet/');
 }
 
-/** Whether its fleet rolls back, and this cluster's turn has not come. */
+/** Whether the fleet is rolling back, and this cluster's turn has not come yet. */
 export function awaitsTurn(state: ClusterState): boolean {
   return state.fleet.needsSlot && !rollsBackAll(state) && state.decisions.some(isFleetRollback);
 }

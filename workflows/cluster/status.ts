@@ -145,7 +145,9 @@ export function waitingOf(state: ClusterState): RolloutWaiting | null {
   return { ...waiting, reason, remedy: `${waiting.remedy}; ${store.remedy}` };
 }
 
-/** Whether a rollback can answer "no" to an approval that comes before the first stop. */
+/**
+ * Whether the rollout still awaits the approval for its first stop, which a rollback then declines.
+ */
 export function mayDecline(state: ClusterState): boolean {
   return state.controls.approvedBy === null && membersAt(state, 'pending').length > 0;
 }

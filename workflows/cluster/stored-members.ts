@@ -27,7 +27,8 @@ import { mostStepDowns } from './step-downs.ts';
 export function storedMember(state: ClusterState, member: Member): KeptMember {
   const { spec, migrationId, movedAs, stage, reason, report, ordered, failure } = member;
   const { final: decided } = ordered;
-  // The policy decides its own finalize again, unless some members may have been finalized.
+  // An automatic finalize is not stored, because the policy will decide it again. It is stored once
+  // it was sent, because some members may have been finalized.
   const isLasting =
     decided && (decided.sentMs !== null || !decided.isAutomatic || decided.isRequested);
   const final = isLasting && {
@@ -57,7 +58,10 @@ function keptOf({ takeover }: ClusterState, { spec, migrationId }: Member): Kept
   return migrationId !== null && kept?.migrationId === migrationId ? kept : undefined;
 }
 
-/** Otherwise a deadline or a window's end would roll the member back, as one in progress. */
+/**
+ * Marks a member as soaking if its record says so. Otherwise a deadline or the end of a window
+ * would roll the member back as if it were in progress.
+ */
 export function restoreSoaking(state: ClusterState, member: Member, record: BindingView): void {
   if (isSoaking(record) && !record.rollingBack) findSoaking(member, lastCutover(state) + 1);
 }
@@ -78,13 +82,13 @@ export function restoreMembers(state: ClusterState): void {
 }
 
 /**
- * Leaves a member that has rolled back to the operator for whom it was waiting.
- * @returns whether it was waiting
+ * Keeps a rolled-back member waiting for an operator, if it was waiting before the interruption.
+ * @returns whether the member was waiting
  */
 export function staysBack(state: ClusterState, member: Member): boolean {
   const { migrationId, report, spec } = member;
   if (rollsBackAll(state) || isOpen(member)) return false;
-  // `obeyRollbacks` leaves it so.
+  // `obeyRollbacks` keeps this member rolled back.
   if (decisionAbout(state, member, 'rolled-back') !== undefined) return true;
   if (state.takeover.isRetried) return false;
   // A migration that had changed nothing has left no record.
@@ -100,7 +104,10 @@ export function staysBack(state: ClusterState, member: Member): boolean {
   return true;
 }
 
-/** The failures that wait for an operator. A resume would retry them, and an upgrade does not. */
+/**
+ * The failures that wait for an operator. A resume retries these failures, but a handover after an
+ * upgrade keeps them.
+ */
 export function failuresOf(state: ClusterState): Takeover['failures'] {
   if (!areFound(state)) return state.takeover.failures;
   const { preflight } = state.stages;
@@ -114,7 +121,7 @@ export function failuresOf(state: ClusterState): Takeover['failures'] {
   };
 }
 
-/** Call it once the members are found. */
+/** Restores the checkpoint's failures. Call this function once the members are found. */
 export function restoreFailures(state: ClusterState): void {
   const { failed = {}, preflight, heldLeader = '' } = state.takeover.failures;
   const leader = memberNamed(state, heldLeader);
@@ -132,7 +139,9 @@ export function restoreFailures(state: ClusterState): void {
     endPreflight(state, { is: 'failed', waiting: { kind: 'failed', ...preflight } });
 }
 
-/** Notes that a rollback which the member's record shows was the rollout's own order. */
+/**
+ * If the rollout itself ordered the rollback that the member's record shows, restores that order.
+ */
 export function restoreRollback(state: ClusterState, member: Member): void {
   const back = storedRollbackOf(state, member);
   if (back === undefined) return;

@@ -1,8 +1,8 @@
 /**
  * Migrates a cluster, member by member. The loop below decides (next-action.ts), shows why it
  * waits, and acts. Each member's phases and compensations run in a workflow of its own (replica/),
- * which outlives this one, and its machine's record says what has been done. So a run that follows
- * a terminated one finds its members again, and continues.
+ * which outlives this one, and its machine's record says what has been done. So after a
+ * termination, a new workflow finds the members again, and continues.
  */
 import {
   allHandlersFinished,
@@ -84,7 +84,8 @@ async function migrate(
   void readMembership(state);
   void watchDepartures(state, log);
   const { firstExecutionRunId: runId } = workflowInfo();
-  // Only the run that started a migration is notified of its termination, so ask each one now.
+  // Only the run that started a migration is notified of its termination, so query each migration
+  // now.
   for (const member of state.members.filter(isOpen)) askAtOnce(member.contact);
 
   let isWaiting = false;

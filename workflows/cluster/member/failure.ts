@@ -1,12 +1,13 @@
-/** How far the rollout has dealt with a member's failure. */
+/** The rollout's progress in handling a member's failure. */
 
 export class FailureHandling {
   /** The failure policy has been applied. */
   isHandled = false;
-  /** The member is tried again once its run has ended. */
+  /** The member is retried once its workflow has ended. */
   wantsRetry = false;
   /**
-   * The start time of the last failure that was resumed. Reports that still name it are outdated.
+   * The start time of the last failure that was resumed. Reports that still name that failure are
+   * outdated.
    */
   resumedMs?: number;
 }

@@ -4,20 +4,23 @@ import type { KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 import type { MemberOrder } from '../../messages.ts';
 
 export class Ordered {
-  /** It has been sent the order to roll back. */
+  /** The member has been sent the order to roll back. */
   isBack = false;
-  /** The permission that was given last: for which proof, and when. */
+  /** The last permission that the member was given, with the proof's digest and the time. */
   granted: { readonly digest: string; readonly atMs: number } | null = null;
-  /** What a permitted stop has cost the cluster. Absent if it kept taking writes. */
+  /**
+   * Why the cluster took no writes during the member's permitted stop. Absent if it kept taking
+   * writes.
+   */
   noWrites?: NoWrites;
-  /** Who finalizes it, and when that was sent. */
+  /** Who decided to finalize the member, and when the order was sent. */
   final: {
     readonly by: string;
     readonly sentMs: number | null;
     readonly isAutomatic?: true;
-    /** Its fleet finalizes the wave by its policy. */
+    /** The fleet's policy finalizes the whole wave. */
     readonly isOfWave?: true;
-    /** An operator has requested it too. */
+    /** An operator has also requested the finalize. */
     readonly isRequested?: true;
   } | null = null;
 }
@@ -36,7 +39,7 @@ export function grantPermission({ ordered }: Whole, digest: string, atMs: number
   ordered.granted = { digest, atMs };
 }
 
-/** A member that is stopped twice keeps the worse cost. */
+/** Records why a stop interrupts writes. If a member is stopped twice, the worse case is kept. */
 export function noteNoWrites({ ordered }: Whole, cost: NoWrites | null): void {
   if (cost !== null && ordered.noWrites !== 'quorum') ordered.noWrites = cost;
 }
@@ -45,7 +48,7 @@ export function forgetPermission({ ordered }: Whole): void {
   ordered.granted = null;
 }
 
-/** The first decision stands. */
+/** Decides to finalize the member. An earlier decision is kept. */
 export function decideFinalize(
   { ordered }: Whole,
   how: { by: string; isAutomatic?: true; isOfWave?: true },
@@ -56,7 +59,7 @@ export function decideFinalize(
     ordered.final = { ...ordered.final, isRequested: true };
 }
 
-/** Whether no operator has asked for it, and it has not been sent. */
+/** Whether the finalize was decided by a policy alone, and has not been sent yet. */
 export function isAutomaticFinalize(final: NonNullable<Ordered['final']>): boolean {
   return (final.isAutomatic ?? final.isOfWave) === true && final.isRequested !== true;
 }
@@ -65,7 +68,10 @@ export function noteFinalizeSent({ ordered }: Whole, by: string): void {
   ordered.final = { by, sentMs: Date.now() };
 }
 
-/** One that was sent has passed the check of all members, and is only sent again. */
+/**
+ * Restores a stored finalize. A finalize that was already sent has passed the check of all members,
+ * so it is only resent.
+ */
 export function restoreFinalize({ ordered }: Whole, final: NonNullable<KeptMember['final']>): void {
   const { isSent, ...how } = final;
   ordered.final ??= { ...how, sentMs: isSent ? 0 : null };

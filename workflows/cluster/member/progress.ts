@@ -1,15 +1,14 @@
 /**
  * Every change of a member's stage, and of the migration that it refers to.
  *
- *     pending → moving → soaking → finalized
- *     moving, soaking → failed → moving (resume)
- *     moving, soaking, failed → rolled-back → pending (resume)
- *     moving, failed → pending (its migration has ended, and a new one follows)
- *     pending → finalized (nothing to do), and finalized → pending (the second step)
+ * pending → moving → soaking → finalized moving, soaking → failed → moving (resume) moving,
+ * soaking, failed → rolled-back → pending (resume) moving, failed → pending (its migration has
+ * ended, and a new one follows) pending → finalized (nothing to do), and finalized → pending (the
+ * second step)
  *
- * It becomes `skipped` at an operator's request (`skipForOperator`), when it has left its group
- * (`skipAsGone`), if a rollback of all has nothing to undo (`leaveBehind`), and at the deadline or
- * the rollout's early end (`becomeSkipped`).
+ * A member becomes `skipped` at an operator's request (`skipForOperator`), when it has left its
+ * group (`skipAsGone`), if a rollback of all has nothing to undo (`leaveBehind`), and at the
+ * deadline or the rollout's early end (`becomeSkipped`).
  */
 import type { Effect } from '../../../core/migration/compaction.ts';
 import { memberMigrationId } from '../../../core/migration/member-input.ts';
@@ -36,13 +35,16 @@ import { namelessSkipText } from '../../../core/decisions/decision.ts';
 
 type Own = { -readonly [Field in keyof Member]: Member[Field] };
 
-/** Gives the member's present attempt its id, unless it has one. */
+/** Assigns an id to the member's current migration, unless the migration already has an id. */
 export function nameMigration(member: Own, rolloutId: string): string {
   const { step, attempt } = member;
   return (member.migrationId ??= memberMigrationId({ rolloutId, step, attempt }));
 }
 
-/** Its run has ended, so the next run continues from the machine's record. */
+/**
+ * Drops the report of a workflow that has ended, so that the next workflow continues from the
+ * machine's record.
+ */
 export function forgetEndedRun(member: Own): void {
   if (!isOpen(member)) member.report = null;
 }
@@ -59,7 +61,10 @@ export function restoreDowntimes(member: Own, stored: Member['downtimes']): void
   if (stored !== undefined) member.downtimes = { ...stored, ...member.downtimes };
 }
 
-/** Its record says that it soaks, which a new workflow of its migration reports only later. */
+/**
+ * Marks the member as soaking because its record says so. The migration's new workflow only reports
+ * that later.
+ */
 export function findSoaking(member: Own, position: number): void {
   if (member.stage === 'moving' && member.report?.phase == null) member.stage = 'soaking';
   if (member.stage === 'soaking') member.movedAs ??= position;
@@ -72,13 +77,15 @@ export function moveAs(member: Own, position: number): void {
   member.movedAs = position;
 }
 
-/** It stays failed, as an interrupted workflow has left it. */
+/** Restores a failure that an interrupted workflow has left. */
 export function restoreFailure(member: Own, reason: string, isHandled: boolean): void {
   Object.assign(member, { stage: 'failed', reason });
   markHandled(member, isHandled);
 }
 
-/** Applies a report to the member. @param moved members that have been cut over so far */
+/**
+ * Applies a report to the member. @param moved the number of members that have been cut over so far
+ */
 export function takeReport(member: Own, report: MemberReport, moved: number): void {
   const hasEnded = report.outcome !== null || report.failed === true;
   const { contact } = member;
@@ -98,7 +105,8 @@ export function takeReport(member: Own, report: MemberReport, moved: number): vo
   }
   noteHeard(contact, hasEnded);
   member.foreign = null;
-  // Its health in another phase, when it may have been down, says nothing about its health now.
+  // Health from another phase, in which the node may have been down, says nothing about the
+  // member's health now.
   if (member.report?.phase !== report.phase) noteHealth(member, null);
   member.report = report;
   const failure = failureOf(member, report);
@@ -127,7 +135,7 @@ export function retry(member: Own): void {
 }
 
 /**
- * Notes that it has been sent a resume: the failure that it has reported is over once that arrives.
+ * Records that the member was sent a resume. The reported failure is over once the resume arrives.
  */
 export function noteResume(member: Own): void {
   const { report } = member;
@@ -137,8 +145,8 @@ export function noteResume(member: Own): void {
 }
 
 /**
- * Removes a failure that was resumed from the report. If it were mistaken for a new failure, the
- * cluster would lose its slot while the member moves.
+ * Removes a failure that was resumed from the report. If that failure were mistaken for a new
+ * failure, the cluster would lose its slot while the member moves.
  */
 export function withoutResumedFailure(member: Member, report: MemberReport): MemberReport {
   const { kind = '', sinceMs } = report.waiting ?? {};
@@ -147,7 +155,7 @@ export function withoutResumedFailure(member: Member, report: MemberReport): Mem
 }
 
 /**
- * Makes the member pending again. If its last migration was rolled back, the next one is a new
+ * Makes the member pending again. If its last migration was rolled back, the next attempt is a new
  * migration.
  */
 export function beginAnew(member: Own): void {
@@ -207,8 +215,8 @@ function failureOf(member: Member, report: MemberReport): string | null {
 
 /**
  * Marks a member for its rollback. A member that never began, or has nothing left on its machine,
- * counts as rolled back at once.
- * @param position its position among the cutovers, if it turns out to soak without one
+ * counts as rolled back at once. @param position the position among the cutovers to assign if the
+ * member is soaking and has no position yet
  */
 export function rollBackMember(member: Own, back: Rollback, position: number | null = null): void {
   const { migrationId, report } = member;
@@ -218,7 +226,7 @@ export function rollBackMember(member: Own, back: Rollback, position: number | n
   const stage = isBack ? 'rolled-back' : isBeginning(member) ? 'moving' : member.stage;
   Object.assign(member, { stage, back, reason: back.reason });
   if (member.turn.is !== 'cancelled') return;
-  // It serves again, so the group is checked before it rolls back.
+  // The member serves again, so the group is checked before the member rolls back.
   noteTurn(member, 'forward');
   if (report !== null && isOpen(member)) {
     member.stage = isSoaking(report) ? 'soaking' : 'moving';
@@ -234,19 +242,25 @@ export function leaveBehind(member: Own, reason: string): void {
   else if (isAdopted(member.report)) member.stage = 'skipped';
 }
 
-/** Accepts a rollback that has begun without this workflow's order, so that it is no failure. */
+/**
+ * Accepts a rollback that began without this workflow's order, so that it does not count as a
+ * failure.
+ */
 export function acceptRollback(member: Own, back: Rollback): void {
   member.back = back;
 }
 
-/** Takes a person's rollback of the member itself as if the rollout had ordered it. */
+/**
+ * Treats a rollback that a person requested directly from the member as if the rollout had ordered
+ * it.
+ */
 export function adoptRollback(member: Own, { by, reason }: Reasoned): void {
   Object.assign(member, { back: { by, reason, next: 'out', sentMs: Date.now() }, reason });
   noteOrdered(member, 'rollback');
   retryAfterEnd(member, false);
 }
 
-/** An operator has replaced that rollback with a finalize. */
+/** Forgets the member's rollback, because an operator has replaced it with a finalize. */
 export function forgetRollback(member: Own): void {
   if (member.back === null) return;
   Object.assign(member, { back: null, reason: null });
@@ -258,20 +272,26 @@ export function noteRollbackSent(member: Own, back: Omit<Rollback, 'sentMs'>): v
   member.back = { ...(member.back ?? back), sentMs: Date.now() };
 }
 
-/** Repeats the rollback of a member that has failed in it, and retries any other member. */
+/** Repeats the rollback of a member whose rollback has failed, and retries any other member. */
 export function continueMember(member: Own): void {
   if (member.back?.next === 'out' && member.stage === 'failed')
     member.back = { ...member.back, sentMs: null };
   else retry(member);
 }
 
-/** Has a failed migration started again if its workflow is gone. Otherwise it reports anew. */
+/**
+ * Causes a failed migration to be restarted if its workflow is gone. A workflow that still runs
+ * sends a new report instead.
+ */
 export function restartIfLost(member: Own): void {
   member.report &&= { ...member.report, waiting: null };
   noteLost(member.contact);
 }
 
-/** The member waits for an operator, and the failure policy does not apply. */
+/**
+ * Cancels the member's rollback. The member then waits for an operator, and the failure policy does
+ * not apply.
+ */
 export function cancelRollback(member: Own): void {
   noteTurn(member, 'cancelled');
   forgetRollbackOrder(member);
@@ -280,7 +300,10 @@ export function cancelRollback(member: Own): void {
   Object.assign(member, { stage: 'failed', back: null });
 }
 
-/** Changes nothing unless the member still soaks, and waits for its turn to roll back. */
+/**
+ * Withdraws the rollback of a member that still soaks and waits for its turn. Other members are
+ * unchanged.
+ */
 export function withdrawRollback(member: Own): void {
   if (member.stage === 'soaking' && member.back?.sentMs === null)
     Object.assign(member, { back: null, reason: null });

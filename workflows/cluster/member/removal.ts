@@ -1,12 +1,21 @@
-/** Whether a member was taken out of the rollout by name. The control store keeps that. */
+/**
+ * Whether a member was explicitly removed from the rollout. The control store keeps the removal.
+ */
 import type { Reasoned } from '../../messages.ts';
 
 export class Removal {
-  /** It had no migration in progress, and stays in its group (`cluster skip`). */
+  /**
+   * An operator skipped the member (`cluster skip`). The member had no migration in progress, and
+   * stays in its group.
+   */
   isSkippedByOperator = false;
-  /** It has left its group or was rebuilt, so its migration is abandoned (departures.ts). */
+  /**
+   * The member has left its group or was rebuilt, so its migration is abandoned (departures.ts).
+   */
   givenUpAsGone?: Reasoned;
-  /** The last request to give it up has found it rebuilt, and still in its group. */
+  /**
+   * The last request to give the member up found that it was rebuilt, and is still in its group.
+   */
   isRebuilt = false;
 }
 

@@ -7,7 +7,7 @@ import type { MigrateClusterRequest } from '../../messages.ts';
 
 export class Controls {
   bytesPerSecond: number | null;
-  /** The last throttle was an operator's, and not its fleet's. */
+  /** The last throttle came from an operator, and not from the cluster's fleet. */
   isThrottledAlone = false;
   /** Who approved the cutovers; null if nobody has yet. */
   approvedBy: string | null = null;
@@ -60,7 +60,10 @@ export function requestAbandon({ controls }: Whole, decision: Decision<'abandone
   controls.abandon ??= decision;
 }
 
-/** A repeated start has today's safeguards, but the rollout keeps those that it began with. */
+/**
+ * Restores the safeguards that the rollout began with. A repeated start carries the current
+ * safeguards, which may differ.
+ */
 export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
   controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }

@@ -15,7 +15,10 @@ export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 
 /** unread → finding → migrating → recording → ended. An abandon skips to `recording`. */
 export type Lifecycle =
-  /** The pinned configuration is not read. Orders wait, because audit lines name the rollout. */
+  /**
+   * The pinned configuration has not been read yet. Orders wait, because their audit lines must
+   * name the rollout.
+   */
   | { readonly is: 'unread'; readonly early: readonly ClusterOrder[] }
   | Finding
   | { readonly is: 'migrating' }
@@ -99,7 +102,7 @@ export function becomeFinding({ stages }: Whole): void {
   stages.lifecycle = { is: 'finding', hasAsked: false, away: [] };
 }
 
-/** Changes nothing once the members are found. */
+/** Updates the progress of the search for members. Does nothing once the members are found. */
 export function noteFinding({ stages }: Whole, news: Partial<Omit<Finding, 'is'>>): void {
   if (stages.lifecycle.is === 'finding') stages.lifecycle = { ...stages.lifecycle, ...news };
 }
@@ -132,7 +135,10 @@ export function turnAllBack(state: Whole, decision: RequestedRollback): void {
     : { is: 'back-once-found', decision };
 }
 
-/** Before the members are found, only the member itself keeps the decision. */
+/**
+ * Records the rollback of a single member. Until the members are found, only that member's state
+ * keeps the decision.
+ */
 export function turnMemberBack(state: Whole, decision: RequestedRollback): void {
   if (areFound(state))
     state.stages.direction = { is: rollsBackAll(state) ? 'all-back' : 'member-back', decision };
@@ -147,7 +153,7 @@ export function requirePreflight({ stages }: Whole): void {
   stages.preflight = { is: 'due' };
 }
 
-/** Makes a preflight that has met an obstacle due again. */
+/** Makes the preflight due again, unless it has passed. */
 export function repeatPreflight(state: Whole): void {
   if (state.stages.preflight.is !== 'passed') requirePreflight(state);
 }

@@ -1,4 +1,7 @@
-/** What the rollout takes over from an interrupted workflow with its id (checkpoint.ts). */
+/**
+ * The state that the rollout takes over from an interrupted workflow with the same rollout id
+ * (checkpoint.ts).
+ */
 import type { Recalled } from '../../../activities/contract.ts';
 import type { KeptCluster, KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 
@@ -10,7 +13,10 @@ export class Takeover {
   members: Readonly<Record<string, KeptMember>> = {};
   /** The failures that wait for an operator, until the members are found. */
   failures: Pick<KeptCluster, 'failed' | 'preflight' | 'heldLeader'> = {};
-  /** A resume has come before the members were found, so those that have rolled back begin anew. */
+  /**
+   * A resume arrived before the members were found, so the members that have rolled back begin
+   * again.
+   */
   isRetried = false;
   /** This workflow or an interrupted one has compared the input with the machines' records. */
   isVerified = false;
