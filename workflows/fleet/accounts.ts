@@ -1,4 +1,7 @@
-/** What a fleet says of itself and its clusters, for its situation (core/situation/). Pure. */
+/**
+ * The accounts that a fleet gives of itself and its clusters, for its situation (core/situation/).
+ * Pure.
+ */
 import { unknownAbandon } from '../../core/decisions/decision.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
@@ -16,7 +19,7 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   // Until the fleet has found all its clusters, it omits `holds`, so that the store is asked.
   const isWhole = areFound(state);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
-  // A failed cluster rolls back in its turn, so it needs no resume either.
+  // During a rollback, a failed cluster rolls back in its turn, so it needs no resume.
   const awaitsTurn = ({ rollingBack }: FleetCluster) => rollbackOf(state) !== null && !rollingBack;
   const parts = clusters
     .toSorted((a, b) => urgency(b) - urgency(a))
@@ -80,7 +83,7 @@ function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] 
   return noteworthy([own, ...parts]);
 }
 
-/** Who holds the fleet or one of these clusters, and the command that lifts it. */
+/** Says who holds the fleet or one of these clusters, and which command lifts the hold. */
 export function holdAdvice(
   state: FleetState,
   clusters: readonly FleetCluster[] = [],

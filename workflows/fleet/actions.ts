@@ -1,4 +1,4 @@
-/** Carries out what a fleet's rollout does next. */
+/** Carries out the actions of a fleet's rollout. */
 import { workflowInfo } from '@temporalio/workflow';
 
 import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
@@ -41,7 +41,7 @@ import {
   type FleetState,
 } from './state.ts';
 
-/** The clusters per page, which is a few kB. */
+/** The number of clusters per page. A page has a few kB. */
 const pageClusters = 100;
 
 /** An adopted cluster that has not reported within this time counts as in progress. */
@@ -58,7 +58,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs, ...origin }),
     );
     await readStored(state);
-    // A start line would say that the abandon was undone.
+    // Write no start line, because that line would undo the abandon.
     if (state.controls.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
@@ -70,7 +70,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 
   /**
-   * Finds the clusters that are running for this rollout, whoever started them, or that have ended.
+   * Finds this rollout's clusters that are running, whoever started them, and those that have
+   * ended.
    */
   async adopt({ state, rollouts }, { from }) {
     const { clusters, next } = await readPage(state, from);
@@ -131,8 +132,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 
   /**
-   * Stores the results of the ended clusters, and removes those clusters from the state. Results
-   * are durable before their clusters are forgotten here.
+   * Stores the results of the ended clusters, and removes those clusters from the state. The
+   * results are durable before the clusters are removed.
    */
   async record({ state }) {
     const { fleet, rolloutId } = state.request;
@@ -191,7 +192,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       const { absent, isRetried } = member;
       Object.assign(member, { retry: false, standing: 'under-way' });
       if (absent) await rollouts.start(member);
-      // A new workflow leaves a member that has rolled back as it is, until it is resumed.
+      // A cluster's new workflow retries a rolled-back member only after a resume.
       if (!absent || isRetried) resumeInSlot(state, member);
     };
     await Promise.all(clustersNamed(state, clusters).map(retryOne));
@@ -253,7 +254,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         // show the failure.
         const needsResume = isAgain || standing === 'under-way';
         if (!needsResume) nameSlot(member);
-        // A run that is newly started knows of no rollback, and an operator may have cancelled it.
+        // Repeat the order, because a newly started run knows of no rollback, and an operator may
+        // have cancelled the rollback.
         sendOrder(state, member, { order: 'rollback', reason, onBehalfOf });
         if (needsResume) resumeInSlot(state, member);
       }),

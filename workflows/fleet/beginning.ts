@@ -1,4 +1,7 @@
-/** Makes a fleet's first state, installs its handlers, and starts what records it. */
+/**
+ * Creates a fleet's initial state, installs its handlers, and starts writing to the audit log and
+ * the control store.
+ */
 import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateFleetRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';

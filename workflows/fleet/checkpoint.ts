@@ -1,6 +1,6 @@
 /**
- * A fleet's checkpoint (OPS-16, OPS-24): its input and the decisions about it. A workflow that
- * continues the run finds its clusters again, in Temporal and in the control store.
+ * A fleet's checkpoint (OPS-16, OPS-24): the rollout's input and the decisions about the rollout. A
+ * workflow that continues the run finds its clusters again, in Temporal and in the control store.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
@@ -27,7 +27,9 @@ import { addEffect, noteSeen } from './parts/tally.ts';
 import { approveWaves } from './parts/waves.ts';
 import { areFound, clustersAt, FleetState } from './state.ts';
 
-/** Shared among the reasons of all clusters, because Temporal allows 2 MB for an argument. */
+/**
+ * The total length of all clusters' reasons, limited because Temporal allows 2 MB for an argument.
+ */
 const reasonLetters = 100_000;
 
 /** A status names no more clusters than this. */
@@ -47,7 +49,7 @@ export function checkpointOf(state: FleetState): FleetCheckpoint {
   };
 }
 
-/** The checkpoint as a resume needs it. A resume retries the failures. */
+/** The checkpoint for the control store. It omits the failures, because a resume retries them. */
 export function storedFleet(state: FleetState): StoredRun & { run: KeptFleet } {
   const { request, signed, clusters, stored, tally, waves } = state;
   const { bytesPerSecond, isLimitRemoved } = state.controls;
@@ -76,7 +78,10 @@ export function storedFleet(state: FleetState): StoredRun & { run: KeptFleet } {
   return { id: request.rolloutId, run, decisions: state.decisions };
 }
 
-/** The clusters that have ended as failures. One that still runs reports its failure again. */
+/**
+ * The reasons of the clusters that have ended as failures. A failed cluster that still runs reports
+ * its failure again.
+ */
 function failuresOf(state: FleetState): Record<string, string> {
   const ended = clustersAt(state, 'failed').filter((one) => one.absent && !one.retry);
   const letters = Math.ceil(reasonLetters / ended.length);
@@ -87,8 +92,9 @@ function failuresOf(state: FleetState): Record<string, string> {
 }
 
 /**
- * What a workflow has found out. The next one takes it along, unless the run is handed over. The
- * clusters are packed, because thousands may be in their soak.
+ * The state beyond the checkpoint, which a workflow has found out while running. A continue-as-new
+ * passes this state on, but a handover does not. The clusters are packed, because thousands may be
+ * in their soak.
  */
 export interface Found extends Omit<FleetState, (typeof lasting)[number] | 'clusters'> {
   readonly clusters: readonly PackedCluster[];
@@ -136,7 +142,10 @@ export function stateFrom(
   return state;
 }
 
-/** This workflow's own requests are newer than the stored ones, and take precedence. */
+/**
+ * Reads the run from the control store. This workflow's own requests are newer than the stored
+ * requests, and take precedence.
+ */
 export async function readStored(state: FleetState): Promise<void> {
   const { storing, request } = state;
   if (storing.stage !== 'reading') return;
@@ -170,7 +179,10 @@ function restore(state: FleetState, kept: KeptFleet): void {
   else if (downtimeMs !== null) addEffect(state, { downtimeMs });
 }
 
-/** A resume would start a cluster again that has ended as a failure, and an upgrade does not. */
+/**
+ * Keeps a cluster failed if the checkpoint lists its failure. A resume restarts such a cluster, but
+ * a handover after an upgrade must not.
+ */
 export function restoreFailure({ stored }: FleetState, member: FleetCluster): void {
   const reason = new Map(Object.entries(stored.failed)).get(member.cluster);
   if (reason !== undefined) Object.assign(member, { retry: false, counts: true, reason });

@@ -1,6 +1,6 @@
 /**
  * The last report of each cluster of a fleet that has begun and not ended. A run that continues as
- * new hands them over in compact form, since thousands may be in their soak.
+ * new passes these clusters on in compact form, since thousands may be in their soak.
  */
 import type { Account } from '../../core/situation/answers.ts';
 import { without } from '../../core/without.ts';
@@ -14,9 +14,15 @@ import type {
 import type { Unsigned } from '../shared/children.ts';
 
 export type Standing =
-  /** In progress. It occupies a slot on each of its machines, and one of the fleet's slots. */
+  /**
+   * The cluster is in progress. It occupies a slot on each of its machines, and one of the fleet's
+   * slots.
+   */
   | 'under-way'
-  /** Waits for a slot: for its second step, after a restart, or with its wave's approval. */
+  /**
+   * The cluster waits for a slot, before its second step, after a restart, or together with its
+   * wave's approval.
+   */
   | 'between-steps'
   | 'soaking'
   /** Has soaked as long as the policy says. */
@@ -30,7 +36,7 @@ export type Standing =
 
 export type Order =
   | Unsigned<ClusterOrder, 'operationId' | 'by'>
-  /** Sent as a signal of its own, because the fleet does not follow that cluster. */
+  /** Sent as a separate signal, because the fleet does not track that cluster. */
   | { readonly order: 'unfollowed'; readonly rolloutId: string };
 
 /** A pause, or a wait for another rollout (attention.ts). */
@@ -43,45 +49,57 @@ export class FleetCluster {
   readonly position: number;
   readonly cluster: string;
   hosts: readonly string[];
-  /** Its position in the order of this fleet's starts. A rollback uses the reverse order. */
+  /**
+   * The cluster's position in the order of this fleet's starts. A rollback uses the reverse order.
+   */
   readonly begun: number;
   standing: Standing = 'under-way';
-  /** Counts against the failure budget until it soaks, or an operator skips it. */
+  /**
+   * The cluster counts against the failure budget until it soaks, or until an operator skips it.
+   */
   counts = false;
-  /** To be started, or to continue, once its slots are free. */
+  /** The cluster is to be started or resumed once its slots are free. */
   retry = false;
-  /** Its workflow is not running, so it needs a start rather than a signal. */
+  /** The cluster's workflow is not running, so it needs a start rather than a signal. */
   absent = false;
-  /** Its workflow is gone, and may have left a member stopped. */
+  /** The cluster's workflow is gone, and may have left a member stopped. */
   mayBeDown?: true | undefined;
-  /** It was found before its wave was approved, and has not been sent the approval. */
+  /** The cluster was found before its wave was approved, and has not been sent the approval. */
   isUnapproved?: true | undefined;
-  /** Rolled back by the fleet. */
+  /** The fleet is rolling the cluster back. */
   rollingBack = false;
-  /** Ordered to finalize, with its wave. */
+  /** The cluster was ordered to finalize together with its wave. */
   finalizes = false;
-  /** An operator has asked to finalize it, and whether its present workflow was sent the order. */
+  /**
+   * Set if an operator has requested a finalize. Says whether the cluster's current workflow was
+   * sent the order.
+   */
   finalize?: 'unsent' | 'sent' | undefined;
-  /** An operator has resumed it after a failure, and it has not been sent the order. */
+  /** An operator has resumed the cluster after a failure, and the order has not been sent yet. */
   isRetried?: true | undefined;
-  /** A person has rolled it back, so only a resume that names it migrates it again. */
+  /**
+   * A person has rolled the cluster back. Only a resume that names the cluster migrates it again.
+   */
   rolledBack?: Reasoned | undefined;
-  /** Its members have refused that order (CUT-19). */
+  /** The cluster's members have refused the order to finalize (CUT-19). */
   hasRefused?: true | undefined;
-  /** The id (a time) of its slot. Orders carry it, and later reports echo it. Absent if none. */
+  /**
+   * The id of the cluster's slot, which is a timestamp. Orders carry the id, and later reports echo
+   * it. Undefined if no slot has been named.
+   */
   namedSlotMs: number | undefined;
-  /** It has reported that it cannot begin, and has touched no member. */
+  /** The cluster has reported that it cannot begin, and that it has changed no member. */
   isBlocked?: true | undefined;
-  /** It has reported that its group was deleted. */
+  /** The cluster has reported that its group was deleted. */
   isDeleted?: true | undefined;
   stall?: Stall | undefined;
-  /** How often its workflow was gone without a report. */
+  /** How many times the cluster's workflow has disappeared without a report. */
   lost = 0;
   report: ClusterReport | null = null;
-  /** As in its last report. */
+  /** The accounts from the cluster's last report. */
   accounts?: readonly Account[] | undefined;
   heardMs: number;
-  /** The reason for its state, if its own report gives none. */
+  /** The reason for the cluster's state, if its own report gives none. */
   reason: string | null = null;
 
   constructor(
@@ -101,7 +119,9 @@ export class FleetCluster {
   }
 }
 
-/** Most clusters are in their soak, and need nothing but their position. */
+/**
+ * A cluster in compact form. Most clusters are in their soak, and need only the first four fields.
+ */
 export type PackedCluster = readonly [
   position: number,
   cluster: string,
@@ -111,11 +131,12 @@ export type PackedCluster = readonly [
 ];
 
 /**
- * Packs a cluster for the next run. Those that move or have failed keep their reports. If they were
- * queried again instead, a few hundred failed clusters would fill each new run with their answers.
+ * Packs a cluster for the next run. Clusters that move or have failed keep their reports. If they
+ * were queried again instead, a few hundred failed clusters would fill each new run with their
+ * answers.
  *
- * @param letters the maximum length of each reason in a report
- * @param isNeedy the cluster needs an operator, and so keeps its report even in its soak
+ * @param letters the maximum length of each reason in a report @param isNeedy the cluster needs an
+ * operator, and so keeps its report even in its soak
  */
 export function pack(member: FleetCluster, letters: number, isNeedy = false): PackedCluster {
   const { position, cluster, begun, standing, report, hosts, heardMs, reason, ...rest } = member;
@@ -174,8 +195,8 @@ function isStale(member: FleetCluster, report: SentClusterReport, nowMs: number)
   const { standing, namedSlotMs } = member;
   if (namedSlotMs === undefined) return false;
   const reportedStanding = standingOf(member, report);
-  // A run that somebody else has started since never learns of the slot, so its response to a query
-  // is trusted.
+  // A run that somebody else has started since never learns of the slot, so after `silenceMs` the
+  // run's reports are trusted.
   const isOlder = (report.slotMs ?? 0) < namedSlotMs && nowMs < namedSlotMs + silenceMs;
   return (
     isOlder &&
@@ -190,7 +211,7 @@ function standingOf({ isUnapproved }: FleetCluster, { stage, waiting }: ClusterR
   if (waiting?.kind === 'slot') return 'between-steps';
   // While it waits for its wave's approval, a cluster must not hold a slot that earlier waves need.
   if (waiting?.kind === 'wave-approval' && isUnapproved) return 'between-steps';
-  // In that stage, a freeze holds back only the finalize.
+  // In the stage `soaking`, a freeze delays only the finalize.
   const hasSoaked = stage === 'soaking' && ['finalize', 'frozen'].includes(waiting?.kind ?? '');
   return hasSoaked ? 'soaked' : standings[stage];
 }
@@ -222,7 +243,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
   member.accounts = accounts;
   member.hasRefused =
     (report.stage === 'soaking' && report.waiting?.code !== undefined) || undefined;
-  // Its second step needs a separate order to finalize.
+  // The cluster's second step needs a separate order to finalize.
   if (standing === 'under-way' || standing === 'between-steps') member.finalizes = false;
   if (standing === 'failed') member.counts = !member.rollingBack;
   if (standing === 'soaking' || standing === 'soaked') member.counts = false;
@@ -240,22 +261,22 @@ const stages = {
 } as const;
 
 /**
- * Whether it was paused by anyone, including an earlier run of the fleet rollout, or because a
- * member is paused.
+ * Whether the cluster was paused by anyone, including an earlier run of the fleet's rollout, or has
+ * a paused member.
  */
 export function isPaused({ report }: FleetCluster): boolean {
   return report?.paused === true || report?.waiting?.kind === 'paused';
 }
 
 /**
- * Whether its rollout has reported that the store lacks the pinned configuration. It knows no
- * member.
+ * Whether the cluster has reported that the store lacks the pinned configuration. Such a cluster
+ * does not know its members.
  */
 export function isUnread({ standing, report }: FleetCluster): boolean {
   return standing === 'under-way' && report?.total === 0 && report.waiting !== null;
 }
 
-/** Its own report, or what the fleet knows while there is none. */
+/** The cluster's own report, or a report built from what the fleet knows while there is none. */
 export function reportOf(member: FleetCluster, rolloutId: string): ClusterReport {
   const { cluster, standing, reason, report, heardMs } = member;
   if (report !== null && reason === null) return report;

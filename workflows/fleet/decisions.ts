@@ -1,4 +1,4 @@
-/** What the decisions in its ledger mean for a fleet's rollout and its clusters (OPS-16). Pure. */
+/** Applies the decisions in a fleet's ledger to the rollout and its clusters (OPS-16). Pure. */
 import { decisionOf, type Decision } from '../../core/decisions/decision.ts';
 import { lackedBy, standingOf, type Ledger } from '../../core/decisions/ledger.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
@@ -33,7 +33,7 @@ export function forClusters({ decisions, subject }: FleetState): WithDecisions {
   return own.length === 0 ? {} : { decisions: own };
 }
 
-/** Takes a cluster's copy from its report, and answers with the records that it lacks. */
+/** Merges the ledger from a cluster's report, and sends the cluster the records that it lacks. */
 export function exchangeDecisions(
   state: FleetState,
   member: FleetCluster,

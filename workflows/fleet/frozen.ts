@@ -55,7 +55,10 @@ function waitsForLift(state: FleetState, nowMs: number): boolean {
   return [...state.queue.candidates, ...clustersAt(state, 'between-steps')].some(freezeOf);
 }
 
-/** Call it before each decision. A freeze that no longer holds the wave back is forgotten. */
+/**
+ * Records which freezes delay the current wave, and forgets those that no longer do. Call this
+ * function before each decision of the loop.
+ */
 export function noteFrozenWave(state: FleetState, nowMs: number): void {
   // A run that has continued as new reads its candidates again.
   if (state.queue.candidates.length === 0 && state.queue.nextPage !== null) return;
@@ -86,7 +89,8 @@ export function freezeTimes(state: FleetState): number[] {
 
 /**
  * Before a fleet gives a cluster a slot, it asks the store which clusters are frozen. Each cluster
- * asks again before it touches a member, so this only keeps the slots free.
+ * asks again before it touches a member, so the fleet's question only keeps frozen clusters from
+ * occupying slots.
  */
 export function holdQuestion(state: FleetState): HoldQuestion {
   const { rolloutId: id, snapshot } = state.request;
