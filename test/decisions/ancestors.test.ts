@@ -15,7 +15,7 @@ const copied: StateOutline = {
 };
 const onTarget: StateOutline = { ...copied, lastIndex: 20n, lastTerm: 4n, term: 4n, vote: 'n2' };
 
-/** The record's results, as far as they name states. */
+/** Returns a migration whose record has only the results that name states. */
 function recorded(direction: Migration['direction'], copy: object): Migration {
   const results = [
     { did: 'copy', outcome: 'done', info: copy },
@@ -34,12 +34,12 @@ test.for<[Partial<StateOutline>, boolean]>([
   [{ term: 5n }, false],
   [{ vote: 'n3' }, false],
   [{ vote: null }, false],
-])('a recorded state that has changed by %o is an ancestor: %s', ([changed, expected]) => {
+])('a copy that differs from a recorded state by %o is an ancestor: %s', ([changed, expected]) => {
   for (const state of [copied, onTarget])
     expect(isAncestor(forward, { ...state, ...changed }, 'target')).toBe(expected);
 });
 
-test('a state that mixes the fields of two recorded ones is no ancestor', () => {
+test('a copy whose state mixes the fields of two recorded states is not a known ancestor', () => {
   expect(isAncestor(forward, { ...copied, term: 4n, vote: 'n2' }, 'target')).toBe(false);
 });
 
@@ -48,7 +48,7 @@ test('the target’s later state is an ancestor of the source only after the cop
   expect(isAncestor({ ...forward, direction: 'back' }, onTarget, 'source')).toBe(true);
 });
 
-test('a record of an earlier release, which has no states, is judged by the last index', () => {
+test('if a record from an earlier release has no states, a copy counts as an ancestor by its last index', () => {
   const earlier = recorded('forward', { firstIndex: '1', lastIndex: '10' });
   expect(isAncestor(earlier, { ...copied, term: 9n }, 'target')).toBe(true);
   expect(isAncestor(earlier, onTarget, 'target')).toBe(false);

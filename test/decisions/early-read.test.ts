@@ -14,7 +14,7 @@ import { driveTo, vaultAt } from '../activities/steps/vault-machine.ts';
 import { scratch } from '../storage/families/hashicorp/raft-directories.ts';
 import { writeItems } from '../storage/families/hashicorp/vault-db-file.ts';
 
-/** Long keys make a high tree. */
+/** Long keys make the B+ tree deep. */
 const itemsOf = (version: string): Item[] =>
   Array.from({ length: 1000 }, (_, i) => ({
     key: `key${1000 + i}`.padEnd(300),
@@ -63,7 +63,7 @@ async function server() {
         input: vault.input,
       }),
     copy: () => driveTo(driver, 'validate'),
-    /** The share of the old file's live data that it has read, and the phase that follows. */
+    /** Returns the share of the old file's live data that was read, and the next phase. */
     validate: async () => {
       old.bytesRead = 0;
       await driver.perform(await driver.next());
@@ -77,7 +77,7 @@ async function replaceIn(path: string, from: string, to: string): Promise<void> 
 }
 
 describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', () => {
-  test('reads hardly any of the old file again', async () => {
+  test('after the preflight has read vault.db, validation reads less than a tenth of the old file again', async () => {
     const vault = await server();
     await vault.check();
     await vault.copy();
@@ -90,7 +90,7 @@ describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', 
     { what: 'lost', change: async (path: string) => void takeEarlyRead(path) },
     { what: 'outdated', change: (path: string) => writeItems(disk, path, itemsOf('b')) },
     { what: 'outdated in the same pages', change: (path: string) => replaceIn(path, 'ue1', 'ue2') },
-  ])('reads the old file again if the list is $what', async ({ change }) => {
+  ])('validation rereads vault.db if the preflight’s page list is $what', async ({ change }) => {
     const vault = await server();
     await vault.check();
     await change(vault.path);
@@ -101,7 +101,7 @@ describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', 
     expect(share).toBeLessThan(2);
   });
 
-  test('reads only that page again if the disk gave the preflight a wrong one', async () => {
+  test('if the preflight has misread one page of vault.db, validation passes without reading the whole file again', async () => {
     const vault = await server();
     vault.old.isWrong = true;
     await vault.check();
@@ -112,7 +112,7 @@ describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', 
     expect(share).toBeLessThan(0.1);
   });
 
-  test('fails if the disk gave the copy a wrong page once', async () => {
+  test('validation fails if the copy has misread one page of vault.db', async () => {
     const vault = await server();
     await vault.check();
     vault.old.isWrong = true;
@@ -123,7 +123,7 @@ describe('the proof of a vault.db that the preflight has read [EQ-3] [CUT-17]', 
   });
 
   test.each(['staged', 'parked'] as const)(
-    'fails if a value of the %s file has changed since the copy',
+    'validation fails if a value in the %s vault.db has changed since the copy',
     async (file) => {
       const vault = await server();
       await vault.check();

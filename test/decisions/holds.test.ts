@@ -1,4 +1,6 @@
-/** Which resumes a held migration, cluster and fleet take. Each would let a node be stopped. */
+/**
+ * Which resumes a paused migration, cluster or fleet accepts. A resume may let a node be stopped.
+ */
 import { describe, expect, test } from 'vitest';
 
 import { decisionOf } from '../../core/decisions/decision.ts';
@@ -41,11 +43,11 @@ const runs: Record<string, (isPaused: boolean) => (form: Lifting) => unknown> = 
 describe.each(Object.entries(runs))('a %s [OPS-16]', (name, checkOf) => {
   const hers = decisionOf('paused', subjects[name] ?? '', ofAnn).id;
 
-  test.each([[[]], [['0123abcd']]])('that somebody has paused refuses to lift %j', (lift) => {
+  test.each([[[]], [['0123abcd']]])('a paused run refuses a resume that lifts only %j', (lift) => {
     expect(() => checkOf(true)({ lift })).toThrow(/ann paused it/);
   });
 
-  test('takes a resume that names the pause, and only while that stands', () => {
+  test('a resume that names a pause is accepted while the pause stands, and refused after it was lifted', () => {
     expect(() => checkOf(true)({ lift: [hers] })).not.toThrow();
     expect(() => checkOf(false)({ lift: [hers] })).toThrow('lifted already');
     expect(() => checkOf(false)({ lift: [] })).not.toThrow();

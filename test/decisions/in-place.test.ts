@@ -29,7 +29,7 @@ import {
 } from './outcomes.ts';
 import { storiesOn, type Events } from './stories.ts';
 
-/** What happens to one of the names of `vault.db`. */
+/** The events that can happen to the file under one of the names of `vault.db`. */
 function eventsOf(subject: string, name: keyof VaultDbNames): Events {
   const file = (m: Machine): string => vaultDbNames(m.vaultDb, 'm1')[name];
   return {

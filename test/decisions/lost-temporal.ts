@@ -8,7 +8,7 @@ import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { auditFact } from '../control/open-store.ts';
 
-/** @param fleets the pinned configurations of the fleets that its list has */
+/** @param fleets the pinned configurations of the fleets that the server lists */
 export function temporalWith(fleets: { running?: string; closed?: string } = {}): Client {
   const workflowService = {
     describeTaskQueue: async () => ({ pollers: [] }),

@@ -48,7 +48,7 @@ function call({ context: { agentId }, world }: Machine) {
   return { contractVersion, agentId, replica, migrationId: 'm1', ...token };
 }
 
-/** A new agent looks at these times, in seconds. */
+/** Lets a new agent check for silent workflows at these times, in seconds. */
 async function watch(m: Machine, ...times: readonly number[]): Promise<void> {
   const agent = new RescueWatch(m.context);
   for (const seconds of times) await agent.look(seconds * 1000);
@@ -113,7 +113,7 @@ const rescueEvents: Events = {
     m.world.hooks['start'] = { exec: ['sh', '-c', `printf x >>${m.root}/starts`] };
     m.world.hooks['probe'] = { exec: ['grep', '-q', 'xx', `${m.root}/starts`] };
   },
-  // It changes the files' times and blocks, but not their state.
+  // A trim changes the files' times and blocks, but not their state.
   'source is trimmed': async ({ context, record, files }) => {
     const migration = record?.migration ?? expect.unreachable();
     const paths = await parkedBoltFiles(contextOf(context, migration), migration);
@@ -237,7 +237,9 @@ const steps = stepsFrom('stop', 'stopped');
 const [uncopied, copied, cutOver] = [steps.slice(1, 5), steps.slice(5, 9), steps.slice(9, 12)];
 const waits = hasFailed('gone backwards', false);
 
-/** Each phase once whole, and once with a loss on every copy that it has. */
+/**
+ * Returns two rows for each phase: one without damage, and one in which every copy loses an entry.
+ */
 function inEveryPhase(): Record<string, Check> {
   const rows = [...uncopied, ...copied, ...cutOver].flatMap((phase) => {
     const at = `at ${phase}, armed`;

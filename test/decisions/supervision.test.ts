@@ -26,7 +26,7 @@ import {
 } from './outcomes.ts';
 import { storiesOn, type Events } from './stories.ts';
 
-/** Its unit is simulated. */
+/** A machine whose systemd unit is simulated. */
 class UnitMachine extends Machine {
   fault: 'stray' | 'loop' | 'inactive' | 'other log' | 'other setting' | null = null;
 
@@ -119,13 +119,13 @@ const locking = storiesOn(
 
 const stillRuns = refuses('site.still-running', 'process 7');
 
-stories('a stop that leaves the server running [SITE-13]', {
+stories('a stop fails if it leaves the server running [SITE-13]', {
   'at stop, the server outlives its unit, stop': [fails('site.still-running'), recordsNothing],
   'at stop, the server outlives its unit, stop fails, the process is ended, stop': goesTo('fence'),
   'at soak, rollback, the server outlives its unit, rollback-stop': stillRuns,
 });
 
-stories('a start that the unit does not confirm [SITE-14]', {
+stories('a start fails unless the systemd unit confirms it [SITE-14]', {
   'at stop, rollback, at start-back, the server outlives its unit, start-back': stillRuns,
   'at stop, rollback, at probe-back, the server outlives its unit, probe-back': stillRuns,
   'at stop, rollback, at probe-back, the unit is inactive, probe-back': fails(
@@ -147,7 +147,7 @@ const stops = (text: string): Check =>
 const otherId = 'it has the id "b", but had "a" before its stop';
 const otherLog = 'its process has opened /elsewhere/raft/raft.db';
 
-stories('a node that does not come back as itself [SITE-18]', {
+stories('a node that restarts with another identity or log is stopped [SITE-18]', {
   'a node, at start, it has another id, start': stops(otherId),
   'a node, at probe, it has another id, the probe hangs, probe': stops(otherId),
   'a node, at start, it opens another log, the start hangs, start': stops(otherLog),
@@ -162,7 +162,7 @@ stories('a node that does not come back as itself [SITE-18]', {
   ],
 });
 
-stories('a rescue of such a node [SITE-18]', {
+stories('a rescue stops a node that opens the wrong log [SITE-18]', {
   'a node, at start, it opens another log, rescue': [
     fails('recovery.stopped', otherLog),
     isUp(false),
@@ -175,7 +175,7 @@ stories('a rescue of such a node [SITE-18]', {
     [succeeds, isUp(true)],
 });
 
-stories('a node that is not stopped without evidence [SITE-18]', {
+stories('a started node is not stopped without evidence of a wrong state [SITE-18]', {
   'a node, at start, its setting is another, start': [succeeds, isUp(true)],
   'a node, at start, it is empty, start': [succeeds, isUp(true)],
   'a node, at probe, it is empty, node runs, probe': [succeeds, isUp(true)],
@@ -194,14 +194,14 @@ stories('a probe records what it has seen [SITE-18]', {
 
 const isNotStarted = all(refuses('start.wrong-state', 'another. It was not started'), isUp(false));
 
-inPlace('a configuration that changes while the node is down [SITE-18]', {
+inPlace('a node is not started if its configuration changed while it was down [SITE-18]', {
   'a node, at start, its setting is another, start': isNotStarted,
   'a node, at copy, rollback, at start-back, its setting is another, start-back': isNotStarted,
-  // The agent's reading did not fit the running server either.
+  // The configuration that the agent read did not match the running server either.
   'a node, its setting is another, start': [succeeds, isUp(true)],
 });
 
-locking('a node that must lock its log [SITE-18]', {
+locking('a node on BoltDB must lock its log once it serves [SITE-18]', {
   'a node, at probe, it locks the target, probe': goesTo('soak', { seen: 'member' }),
   'a node, at start, start': [succeeds, isUp(true)],
   'a node, at probe, a look after its probe': rejects('it answers, but no process has that copy'),

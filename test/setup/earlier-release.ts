@@ -29,7 +29,10 @@ const buildOnce = `
   npm ci --no-audit --no-fund
   npm run build`;
 
-/** @returns its command, `quorumshift`; builds it the first time, which takes minutes */
+/**
+ * Builds the release at the first call, which takes minutes.
+ * @returns the path of its `quorumshift` command
+ */
 export async function earlierRelease(commit: string): Promise<string> {
   const directory = join(productCache(process.env), 'releases', commit);
   await mkdir(directory, { recursive: true });

@@ -1,7 +1,8 @@
 /**
- * Limits the load of a run. Vitest counts only files, although one may boot three machines and the
- * next may start nothing. So each file first takes slots by its weight. It holds them through a
- * connection to the run's main process, and so frees them however its own process ends.
+ * Limits the load of a test run. Vitest counts only files, although one may boot three machines and
+ * the next may start nothing. So each file first takes slots by its weight. The file holds its
+ * slots through a connection to the run's main process, so they are freed however its own process
+ * ends.
  */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -11,7 +12,9 @@ export const filesAtOnce = 4;
 
 export const slotCount = 7;
 
-/** By the beginning of a path below `test/`. The first match counts, and other files take one. */
+/**
+ * Slots by the beginning of a path below `test/`. The first match counts, and the default is one.
+ */
 const weights: readonly (readonly [RegExp, number])[] = [
   // These need an idle machine, or keep a whole one busy.
   [/^(control\/machines-down|e2e\/fleet\/fleet-simulation)/, slotCount],
