@@ -1,6 +1,6 @@
 /**
- * The rules for the notifications of every scenario that sends some (OPS-18). They are judged by
- * the texts, the simulated nodes and the operator's requests, and by no rule of the product.
+ * The rules for notifications, in every scenario that sends some (OPS-18). The model uses only the
+ * texts, the simulated nodes and the operator's requests, and no rule of the product.
  */
 import type { AuditEntry, Notice } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -11,10 +11,10 @@ import { validate } from './next-steps.ts';
 import type { ActivityTask } from './temporal/activity-queues.ts';
 import type { Server } from './temporal/server.ts';
 
-/** A check of the group and a slow message take less. */
+/** Longer than a check of the group and a slow message take together. */
 const newsMs = 90_000;
 
-/** A wait that has passed by itself is a new problem once it has lasted this long again. */
+/** A wait that has ended by itself is a new problem once it has lasted this long again. */
 const lastingMs = 300_000;
 
 /** An answer may cross the notification of a failure, and then still ends that problem. */
@@ -33,21 +33,21 @@ const ofOthers =
 const advice = /(?:\((?:[^()]|\([^()]*\))*\)(?:\. Run "[^"]+"\.)?|then run "[^"]+"\.)$/;
 
 interface Sent {
-  /** The servers that are out, and the advice. */
+  /** The part of the text that names the unavailable servers and gives the advice. */
   readonly said: string;
   readonly isFailure: boolean;
   readonly answers: number;
   readonly sentMs: number;
-  /** When the store took it. */
+  /** When the store accepted the notification. */
   readonly atMs: number;
 }
 
 export class NotificationModel {
-  /** A freeze replaces a wait for a person, which returns at its end. A lift moves that end. */
+  /** A freeze replaces a wait for a person until the freeze ends. A lift moves that end. */
   readonly freezes: { readonly untilMs: number }[] = [];
-  /** By cluster or single migration. */
+  /** The last notification of each cluster or single migration. */
   readonly #last = new Map<string, Sent>();
-  /** By a notification's id, when its workflow sent it, and the answers that it knew then. */
+  /** By a notification's id, when its workflow sent it, and how many answers had arrived. */
   readonly #known = new Map<string, Pick<Sent, 'answers' | 'sentMs'>>();
   /** Notifications that have waited for the store. Their commands were checked when sent. */
   readonly #delayed = new Set<string | undefined>();
@@ -82,7 +82,7 @@ export class NotificationModel {
     for (const [run, { isFailure }] of this.#last) if (!isFailure) this.#last.delete(run);
   }
 
-  /** No worker runs until then, so whatever it sends next is old. */
+  /** No worker runs until `untilMs`, so the notifications that arrive next are old. */
   noteOutage(untilMs: number): void {
     this.#storeDownMs = untilMs;
   }
@@ -128,7 +128,7 @@ export class NotificationModel {
       const resumedMs = this.#resumedMs.at(-1) ?? Infinity;
       return resumedMs < finalizeOrderMs && finalizeOrderMs < Math.min(atMs, resumedMs + retryMs);
     }
-    // A terminated rollout's start of a member may arrive while the notification is under way.
+    // A terminated rollout's start of a member may arrive while the notification is in transit.
     const wasCrossed = atMs < memberStartMs + 1_000;
     const wasFrozen = this.freezes.some(
       ({ untilMs }) => sentMs < untilMs && untilMs <= world.nowMs,
@@ -163,7 +163,7 @@ export class NotificationModel {
     }
   }
 
-  /** A promised start comes, unless the status withdraws the promise. */
+  /** Checks that a promised start happens, unless the status withdraws the promise. */
   #checkPromise(text: string): void {
     const server = this.#server;
     const [, name] = /the start of (\S+) is repeated/.exec(text) ?? [];

@@ -1,4 +1,4 @@
-/** What can be simulated. Each kind makes a plan from a seed, runs it, and can make it smaller. */
+/** A kind of simulation, which makes a plan from a seed, runs the plan, and can shrink it. */
 import { availability } from './availability/scenario.ts';
 import { live } from './live/scenario.ts';
 import { faultKinds, planOf, smallerPlans, stoppedPhases } from './replica/plan.ts';

@@ -52,7 +52,7 @@ export class ClusterOperator extends Operator {
     return this.#open.size === 0;
   }
 
-  /** Its members get no orders until it is started again. */
+  /** The members of a lost rollout get no orders until the rollout is started again. */
   get isRolloutLost(): boolean {
     return this.#endingOf(rolloutWorkflowId) === 'terminated';
   }
@@ -65,7 +65,9 @@ export class ClusterOperator extends Operator {
     }
   }
 
-  /** Once all runs have ended: a server that was reverted by hand must be accepted again. */
+  /**
+   * After all runs have ended, checks that a server that was reverted by hand can migrate again.
+   */
   migrateRevertedAgain(): void {
     const { plan, members, model } = this.#parts;
     for (const member of members.filter((one) => model.of(one).isAltered)) {
@@ -90,14 +92,14 @@ export class ClusterOperator extends Operator {
     return status?.accounts?.[0]?.ask !== undefined;
   }
 
-  /** It soaks and no decision is pending, or its migration was finalized. */
+  /** Whether the member soaks with no decision pending, or its migration was finalized. */
   isAtRest({ workflowId }: Member): boolean {
     const status = this.status(workflowId);
     if (status === undefined) return this.#endingOf(workflowId) === 'finalized';
     return 'view' in status && status.phase === 'soak' && status.requested == null;
   }
 
-  /** @param isDirect past its rollout */
+  /** @param isDirect sends the request to the member, and bypasses its rollout */
   rollBack({ member, workflowId }: Member, { isDirect = false } = {}): Promise<boolean> {
     return this.#server.isRunning(rolloutWorkflowId) && !isDirect
       ? this.request(rolloutWorkflowId, 'rollback', { member })
@@ -148,7 +150,7 @@ export class ClusterOperator extends Operator {
     const own = this.#parts.members.find((one) => one.workflowId === workflowId);
     if (own instanceof ServerMember) await this.#choose(own, actions);
     const answer = answerTo(waiting, actions);
-    // The members of a rollout are steered through it, unless it refers to their own status.
+    // A rollout's members are steered through the rollout, unless it refers to a member's status.
     const [rollout] = workflowId === rolloutWorkflowId ? [] : this.#rolloutView();
     const isReferred = rollout?.waiting?.kind === 'member' && answer === 'resume';
     if (answer === null || (rollout !== undefined && !isReferred)) return;
@@ -193,7 +195,7 @@ export class ClusterOperator extends Operator {
       member.mayBeBehind = true;
       await this.#update(workflowId, 'accept', { loss: 'target-lost', reason: 'damaged' });
     } else if (actions.includes('accept target-behind') && member.isDamaged && member.isStopped) {
-      // Its rollback was cancelled, but the server cannot run on that target.
+      // The rollback was cancelled, but the server cannot run on that target.
       await this.rollBack(member);
     }
     if (!actions.includes('resume --allow reverted-machine')) return;
@@ -238,7 +240,7 @@ export class ClusterOperator extends Operator {
     }
   }
 
-  /** Its outcome, or why it has none; null unless it is closed. */
+  /** Returns a closed workflow's outcome, or why it has none. Null while the workflow is open. */
   #endingOf(workflowId: string): string | null {
     const closing = this.#server.runOf(workflowId)?.closing;
     if (closing?.as === 'completed') return (closing.result as { outcome: string }).outcome;
@@ -246,7 +248,7 @@ export class ClusterOperator extends Operator {
     return closing?.as ?? null;
   }
 
-  /** True each time that the same thing has lasted for the reaction time. */
+  /** Returns true each time that the same observation has lasted for the reaction time. */
   #isDue(subject: string, what: string | null): boolean {
     const { nowMs } = this.#world;
     const noticed = this.#noticed.get(subject);
@@ -262,7 +264,7 @@ export class ClusterOperator extends Operator {
     return [{ run: 'running', status, replica: { cluster, member }, progress: null }];
   }
 
-  /** @param members whose own status it includes, which takes time */
+  /** @param members the members whose own status the view includes, which takes time */
   #rolloutView(members: readonly Member[] = []): RunView[] {
     const status = this.status(rolloutWorkflowId);
     if (status === undefined || !('members' in status)) return [];

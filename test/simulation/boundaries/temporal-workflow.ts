@@ -130,7 +130,7 @@ export function proxyActivities(options: ActivityOptions): object {
   return new Proxy({}, { get: (_, name: string) => (request: unknown) => call(name, request) });
 }
 
-/** A checkpoint's mark is written in the same activation. The others take their time. */
+/** A checkpoint's mark is written in the same activation. Other local activities take time. */
 export function proxyLocalActivities(options: ActivityOptions): object {
   const markCheckpoint = (mark: Mark): Promise<Mark> => {
     WorkflowRun.active.history.add('local', 'markCheckpoint', overTheWire(mark));

@@ -26,7 +26,7 @@ import type { LivePlan } from './plan.ts';
 /** Far longer than all faults of a plan and their remedies take. */
 const limitMs = 2 * 60 * 60_000;
 
-/** A failed run is started again from its record so often. */
+/** How many times a failed run is started again from its record. */
 const restarts = 8;
 
 export async function simulateLive(world: World, plan: LivePlan): Promise<void> {
@@ -43,7 +43,7 @@ class LiveSimulation implements LiveObserver {
   readonly #operator: LiveOperator;
   readonly #control: ControlPlane;
   readonly #faults: LiveFaults;
-  /** At most so many writes fall into a step; some nodes are idle. */
+  /** The most writes that the node makes during one step. Some nodes are idle. */
   readonly #writesInStep: number;
   readonly #hasFaults: boolean;
   #failedRuns = 0;
@@ -56,7 +56,7 @@ class LiveSimulation implements LiveObserver {
     const names = { contractVersion, migrationId: 'm1', replica, host, requestedBy: 'operator' };
     const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
     const server = (this.#server = new Server(world));
-    // It checks the notifications.
+    // The control plane checks the notifications.
     this.#control = new ControlPlane(server, []);
     const machine = (this.#machine = new LiveMachine(server, this, {
       site,

@@ -21,16 +21,16 @@ import { ProcessFiles, type Watch } from './process-files.ts';
 import { RaftNode } from './raft-node.ts';
 import { singleStep } from './single-step.ts';
 
-/** Where faults enter, and checks look on. */
+/** The points at which faults are injected and checks are made. */
 export interface MachineObserver {
-  /** Before an attempt of an activity; it may be lost or killed here. */
+  /** Called before an activity's attempt, which may be lost or killed here. */
   beforeTask(task: ActivityTask): Promise<void>;
   /** Whether a fault is planned before a step that would otherwise share an activity. */
   needsSingleSteps(): boolean;
   afterTask(task: ActivityTask, ending: { result: unknown } | { error: unknown }): void;
   /** Around each change that the agent makes on a disk. */
   readonly watch: Watch;
-  /** @returns how the hook fails; null if it is to run */
+  /** @returns the hook's failure, or null to let the hook run */
   beforeHook(run: HookRun): Promise<string | null>;
   /** Before the node starts on its directory. */
   beforeStart(by: 'hook' | 'supervisor'): Promise<void>;
@@ -89,8 +89,8 @@ export class Machine {
   }
 
   /**
-   * Copies the machine, and starts the agent of the copy. That takes half of the tasks.
-   * @param watch around each change on the copy's disks
+   * Copies the machine, and starts the agent of the copy, which takes half of the tasks.
+   * @param watch wraps each change on the copy's disks
    */
   async clone(watch: Watch): Promise<void> {
     const disks = new Disks(this.#world);
@@ -122,7 +122,10 @@ export class Machine {
     return { files, activities, tasks: new Set() };
   }
 
-  /** Its own supervisor starts it again. A clone that answers alone could not be told from it. */
+  /**
+   * Kills the agent, which its supervisor restarts. Also stops a clone, which could not be told
+   * from the agent if it answered alone.
+   */
   killAgent(): void {
     this.stopClone();
     for (const task of this.#agent?.tasks ?? []) task.loseContact();
@@ -153,9 +156,9 @@ export class Machine {
     };
   }
 
-  /** The supervisor starts the node, which may be against the stop hook's wish. */
+  /** The supervisor starts the node, possibly although the stop hook has stopped it. */
   async supervise(): Promise<void> {
-    // No fence would keep it from an instance in memory.
+    // No fence would keep the node from opening an instance in memory.
     const isUnguarded = !this.#isWanted && this.node.directory === this.disks.inMemory;
     if (this.node.runsOn !== null || isUnguarded) return;
     await this.#observer().beforeStart('supervisor');

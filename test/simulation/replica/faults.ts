@@ -1,6 +1,6 @@
 /**
- * Strikes the faults of a plan. A disk is exchanged or unmounted only while the machine is off, and
- * loses a file only between two steps: no program can guard against a change in the middle of one.
+ * Injects the faults of a plan. A disk is exchanged or unmounted only while the machine is off, and
+ * loses a file only between two steps, because no program can guard against a change during a step.
  */
 import { dirname } from 'node:path';
 
@@ -25,7 +25,7 @@ interface Parts {
 
 interface Backup {
   readonly tree: Tree;
-  /** It has the files by which the migration knows the disk, and the instance that ran there. */
+  /** The backup has the files that identify the disk, and the instance that ran there. */
   readonly isOfOpenCopy: boolean;
 }
 
@@ -36,15 +36,15 @@ export class Faults {
   readonly #parts: Parts;
   readonly #world: World;
   readonly #waiting: { readonly fault: Fault; skip: number }[];
-  /** By the fault that will restore one of them. */
+  /** The backups, by the fault that will restore one of them. */
   readonly #backups = new Map<Fault, Backup[]>();
-  /** Strike when so many more changes have been made. */
+  /** Faults that strike after this many more changes. */
   #armed: { changes: number; readonly strike: () => unknown }[] = [];
   readonly #hookFaults: FaultKind[] = [];
-  /** Of the whole machine, each with the highest step that had been requested by then. */
+  /** Snapshots of the whole machine, each with the highest step that had been requested by then. */
   #snapshots: { readonly step: number; readonly reverts: readonly (() => unknown)[] }[] = [];
   #step = 0;
-  /** Faults that will end by themselves. */
+  /** The number of active faults that will end by themselves. */
   #passing = 0;
 
   constructor(parts: Parts, faults: readonly Fault[]) {
@@ -195,7 +195,9 @@ export class Faults {
     }
   }
 
-  /** Only to before a step that the operator saw, because no other can be noticed (CUT-20). */
+  /**
+   * Reverts only to before a step that the operator saw, as no other revert is detectable (CUT-20).
+   */
   async #revert({ choice }: Fault): Promise<void> {
     const shown = this.#parts.operator.status()?.results.at(-1)?.step ?? 0;
     const older = this.#snapshots.filter(({ step }) => step < shown);

@@ -1,6 +1,7 @@
 /**
- * What the node has acknowledged, and what the product may therefore do. It knows the disks, the
- * node's writes and the operator's words. It reads no record and uses no rule of the product.
+ * Tracks what the node has acknowledged, and what the product may therefore do. The model knows the
+ * disks, the node's writes and the operator's requests. It reads no record and uses no rule of the
+ * product.
  */
 import { dirname } from 'node:path';
 
@@ -32,13 +33,13 @@ export class Model {
   readonly #world: World;
   readonly #disks: Disks;
   readonly #isInPlace: boolean;
-  /** Acknowledged, and not replaced by Raft since. */
+  /** The writes that were acknowledged, and that Raft has not replaced since. */
   readonly #needed = new Set<string>();
-  /** What the product has copied; null before it has. */
+  /** The writes that the product has copied. Null before the copy. */
   #proven: ReadonlySet<string> | null = null;
-  /** Needed, but lost in a way that CUT-12 says a migration cannot see. */
+  /** Needed writes whose loss a migration cannot detect, according to CUT-12. */
   readonly #unseen = new Set<string>();
-  /** Lost before the product had read them, so that it cannot tell. */
+  /** Writes that were lost before the product read them, so it cannot detect the loss. */
   readonly #lostUnread = new Set<string>();
   /** Written to the source after it was copied. */
   readonly #onlyOnSource = new Set<string>();
@@ -88,7 +89,7 @@ export class Model {
     this.#proven ??= new Set(this.#needed);
   }
 
-  /** @returns a function for the revert, by which an operator discards everything since now */
+  /** @returns a function that reverts the model, as when an operator discards all later writes */
   snapshot(): () => void {
     const [needed, proven, isPublished] = [[...this.#needed], this.#proven, this.#isPublished];
     return () => {
@@ -112,7 +113,7 @@ export class Model {
     this.#isPublished = true;
   }
 
-  /** The disk has lost something for good. */
+  /** Notes that the disk has lost data permanently. */
   struck(disk: DiskName): void {
     this.#struck.add(disk);
   }
@@ -140,7 +141,7 @@ export class Model {
     this.#accepted.add(loss);
   }
 
-  /** A disk has changed, and has kept whatever identifies it. */
+  /** Notes that a disk's contents have changed, although the files that identify it remain. */
   async damaged(side: Side, { before, after }: { before: Tree; after: Tree }): Promise<void> {
     const left = tokensIn(after.values());
     const isOpen = await this.isOpen(side);
@@ -159,11 +160,11 @@ export class Model {
     this.#hasLostFile = true;
   }
 
-  /** Checks that the product starts no node that finds nothing. */
+  /** Checks that the product never starts a node on an empty directory. */
   async beforeStart(directory: string, by: 'hook' | 'supervisor'): Promise<void> {
     const side = sideOf(directory);
     this.#runsOn = side;
-    // No fence is removed there, so the start itself is what lets the node in.
+    // An instance in memory has no fence to remove, so the start itself admits the node.
     if (directory === this.#disks.inMemory && by === 'hook') await this.#checkOpening(side);
     const found = await tokensAt(this.#disks, directory);
     const missing = this.#missingIn(found);
@@ -207,7 +208,7 @@ export class Model {
   async #aroundWithdrawal(uri: string, make: () => Promise<void>): Promise<void> {
     const removed = Buffer.concat(await this.#disks.memoryAt('/'));
     await make();
-    // It has no path to be moved aside to, and the operator has chosen the target in its place.
+    // An instance in memory cannot be moved aside, and the operator has chosen the target instead.
     if (uri.includes(directories.source) && this.#accepted.has('target-behind')) return;
     await this.#checkRemoval(sideOf(uri.replace('memory://', '')), uri, removed);
   }
@@ -229,7 +230,7 @@ export class Model {
     );
     const onDisks = tokensIn(await this.#disks.dataFiles());
     const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])))
-      // A fault has destroyed them before the product had a reason to look.
+      // Ignores writes that a fault destroyed before the product had a reason to look.
       .filter((token) => !this.#unwatched.has(token) || onDisks.has(token));
     if (this.#proven === null || missing.every((token) => this.#mayLoseToken(side, token))) {
       for (const token of missing) this.#needed.delete(token);
@@ -254,7 +255,7 @@ export class Model {
     return [...found].some((other) => (this.#termOfVote.get(other) ?? 0n) > term);
   }
 
-  /** To give up one side is not to give up what the node wrote to the other. */
+  /** Accepting the loss of one side does not give up what the node wrote to the other. */
   #mayLoseToken(side: Side, token: string): boolean {
     // In place, the model cannot tell the two apart.
     if (this.#onlyOnSource.has(token) && !this.#isInPlace)
@@ -264,12 +265,12 @@ export class Model {
     return this.#mayLose(side);
   }
 
-  /** A copy back carries the target's state to the source, so every word may concern the source. */
+  /** A copy back carries the target's state to the source, so any accepted loss may affect it. */
   #mayLose(side: Side): boolean {
     return side === 'source' ? this.#accepted.size > 0 : this.#accepted.has('target-behind');
   }
 
-  /** A directory that has only lost files still has those of the migration in it or beside it. */
+  /** A directory that has only lost files still has the migration's own files in or beside it. */
   async #hasOtherFiles(directory: string): Promise<boolean> {
     const { files } = this.#disks.at(directory);
     for (const at of [directory, dirname(directory)]) {

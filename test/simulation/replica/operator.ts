@@ -30,14 +30,14 @@ const updates: Readonly<Record<string, string>> = {
   [continuing]: 'allow',
 };
 
-/** Before a remedy that gives something up, the same wait is resumed so often. */
+/** How many times the operator resumes a wait before a remedy that gives something up. */
 const resumesFirst = 4;
 
 export class Operator {
   readonly workflowId: string;
   /** No sound copy is left, and the operator replaces the member. */
   hasGivenUp = false;
-  /** Without them, the migration is one that 0.16.0 has begun. */
+  /** A migration without safeguards behaves like one that 0.16.0 has begun. */
   hasSafeguards = false;
   /** Stops the node by hand, bypassing the hooks. */
   stopNode: () => void = () => {};
@@ -52,7 +52,7 @@ export class Operator {
   readonly #world: World;
   readonly #input: MigrationInput;
   readonly #model: Judge;
-  /** By the reason of the wait. */
+  /** The number of resumes, by the reason of the wait. */
   readonly #resumes = new Map<string, number>();
   /** The ids of the operator's abandons. */
   readonly #abandons: string[] = [];
@@ -123,7 +123,7 @@ export class Operator {
    */
   async look(isCalm: boolean): Promise<void> {
     const { waiting, paused, actions = [] } = this.status() ?? {};
-    // A step that is paused in the middle is no wait: its progress says "paused".
+    // A step that is paused midway has no wait. Only its progress reports the pause.
     if (waiting == null) return paused === true ? this.request('resume') : undefined;
     this.#show(waiting);
     if (waiting.kind === 'approval') await this.request('approve');
@@ -169,7 +169,7 @@ export class Operator {
     if (losses.length > 0) return this.request(this.#world.pick(losses));
     if (/"quorumshift rollback(?! \S+ --cancel)|^roll back/.test(remedy))
       return this.request('rollback');
-    // What is left takes repairs by hand, or a new member.
+    // The remaining cases need a manual repair or a new member.
     if (await this.#model.hasSoundCopy()) {
       if (this.adopt !== null && !this.hasAdopted && reason.includes('quorumshift adopt')) {
         return this.#adoptStorage(this.adopt);

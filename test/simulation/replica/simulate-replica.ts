@@ -27,7 +27,7 @@ import { families } from '../machine/disks.ts';
 /** Far longer than all faults of a plan and their remedies take. */
 const limitMs = 6 * 60 * 60_000;
 
-/** A failed run is started again from its record so often. */
+/** How many times a failed run is started again from its record. */
 const restarts = 3;
 
 /** The node is down during these, and a rollback needs no space for a copy (SPACE-2). */
@@ -52,7 +52,7 @@ class ReplicaSimulation implements MachineObserver {
     const directories = directoriesOf(inPlace);
     this.#directories = directories;
     const server = new Server(world);
-    // It checks the notifications.
+    // The control plane checks the notifications.
     void new ControlPlane(server, []);
     const machine = new Machine(server, directories.source, () => this);
     machine.disks.inMemory = inMemory === undefined ? null : directories[inMemory];
@@ -212,7 +212,7 @@ class ReplicaSimulation implements MachineObserver {
     });
   }
 
-  /** Retries of a step say the same again and again. */
+  /** Adds a note to the trace unless it repeats the last one, as the retries of a step do. */
   #noteOnce(what: string, who = 'agent'): void {
     if (this.#world.trace.at(-1)?.endsWith(` ${what}`) !== true) this.#world.note(who, what);
   }

@@ -33,10 +33,10 @@ export const families = new FamilyRegistry([memoryFamily]);
 
 export type Activities = Readonly<Record<string, (request: never) => Promise<unknown>>>;
 
-/** Where faults enter, and checks look on. Only for activities that may change a replica. */
+/** The points for faults and checks. Only activities that may change a replica reach them. */
 export interface AgentObserver {
   beforeTask(node: RaftNode, task: ActivityTask): void;
-  /** @param answer null: the attempt has failed */
+  /** @param answer null if the attempt has failed */
   afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void;
   beforeStop(node: RaftNode): void;
   /** A pause, a throttle, the end of one, or a keep-alive reaches the machine. */
@@ -47,7 +47,7 @@ export interface AgentObserver {
   afterRescue?(node: RaftNode, isOpen: boolean): void;
 }
 
-/** Less often than a real agent, because a pause may last for days. */
+/** The agents check less often than real ones, because a pause may last for days. */
 const lookEveryMs = 30_000;
 
 const hook = { exec: ['hook'] };
@@ -70,7 +70,7 @@ export class Agents {
   readonly #lastHooks = new Map<string, Promise<unknown>>();
   readonly #watches = new Map<string, RescueWatch>();
   readonly #watched = new Set<RaftNode>();
-  /** A hook has failed since the node was last started. */
+  /** The nodes for which a hook has failed since their last start. */
   readonly #withFailedHook = new Set<RaftNode>();
 
   constructor(server: Server, groups: ReadonlyMap<string, RaftGroup>, observer: AgentObserver) {

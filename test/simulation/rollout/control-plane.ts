@@ -30,14 +30,14 @@ interface SignalRequest {
 
 export class ControlPlane {
   storeDownUntilMs = 0;
-  /** Until then, half of the attempts do their work and are repeated all the same. */
+  /** Until this time, half of the attempts lose their answer after their work, and are repeated. */
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
-  /** The store confirms a notification once this has ended. */
+  /** The store confirms a notification only after this callback has finished. */
   afterNotification?: () => Promise<void>;
   readonly model: NotificationModel;
   readonly results = new Map<string, ClusterResult>();
-  /** As the server describes any schedule. */
+  /** The description that the server returns for any schedule. */
   readonly schedule = {
     info: { nextActionTimes: [], numActionsMissedCatchupWindow: 0, createdAt: new Date(0) },
     state: { paused: false },
@@ -48,11 +48,11 @@ export class ControlPlane {
   /** By the id of the run and that of the decision. */
   readonly decisions = new Map<string, RunDecision & { isQueued: boolean }>();
   readonly keptRuns = new Map<string, KeptVersion>();
-  /** By id, those that are not lifted. */
+  /** The freezes that have not been lifted, by id. */
   readonly freezes = new Map<string, Freeze>();
   /** The newest report of each subject. */
   readonly reports = new Map<string, FinalReport>();
-  /** In place of the team's systems. A gate that is absent here is not defined. */
+  /** Stands in for the team's systems. A gate that is absent here is not defined. */
   readonly gates = new Map<string, (asked: GateRequest) => GateAnswer | Promise<GateAnswer>>();
   readonly store: ControlStore;
   onAudit: (entry: AuditEntry) => void = () => {};
@@ -83,7 +83,7 @@ export class ControlPlane {
     pollers.set('', (task) => (server.hasWorker ? this.#work(signals, task) : null));
   }
 
-  /** As when the store comes back from a backup that is older than the rollout. */
+  /** Empties the store, as a restore from a backup that is older than the rollout does. */
   empty(): void {
     for (const table of [this.auditLog, this.decisions, this.keptRuns, this.results]) table.clear();
   }
@@ -114,7 +114,7 @@ export class ControlPlane {
     return client as Client;
   }
 
-  /** It arrives within the activity's deadline, or not at all. */
+  /** A signal arrives within the activity's deadline, or not at all. */
   async #signal(request: SignalRequest): Promise<void> {
     const server = this.#server;
     const { workflowId } = request.workflowExecution;

@@ -135,7 +135,7 @@ function terminateAll(strike: Strike): void {
     terminate(strike, id);
 }
 
-/** Each workflow gets its first task at another time afterwards. */
+/** Stops the control worker. Afterwards, the workflows get their first tasks at different times. */
 function stopWorker({ server, control, model, untilMs, choice }: Strike): void {
   server.workerDownUntilMs = Math.max(server.workerDownUntilMs, untilMs);
   server.wakesAfterMs = (workflowId) => (workflowId.startsWith('fleet/') ? choice % 5 : 0) * 5_000;
@@ -211,7 +211,7 @@ export class Faults {
 
   #strike({ kind, choice }: Fault, node: RaftNode): unknown {
     const { world, hasWorker } = this.#targets.server;
-    // Only a hold or a freeze gets through then.
+    // Without a worker, only a hold or a freeze gets through.
     if (!hasWorker && kind.startsWith('operator') && kind !== 'operator freezes') return null;
     const forMs = durationsMs[choice % durationsMs.length] ?? 0;
     const untilMs = world.nowMs + forMs;

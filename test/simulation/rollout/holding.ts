@@ -21,7 +21,7 @@ export type HoldAnswer = 'in effect' | 'lifted already' | QuorumshiftError['code
 const controlTimeoutMs = 15_000;
 
 export class Holding {
-  /** Until then a client reaches only the store. */
+  /** Until this time, a client reaches only the store. */
   temporalDownUntilMs = 0;
   /** An update that has timed out still reaches its workflow, as it may on a real server. */
   deliversLateUpdates = false;
@@ -125,7 +125,7 @@ export class Holding {
     throw fail('control.unreachable', details);
   }
 
-  /** The server accepts it without a worker. */
+  /** The server accepts a signal even without a worker. */
   async #signal(workflowId: string, given: SentHold): Promise<void> {
     this.#server.update(workflowId, { name: 'keptHold', given }).catch(() => {});
     await this.#server.world.sleep(1);

@@ -1,6 +1,6 @@
 /**
- * What must hold during a rollout. It is judged by what happens on the machines and by what the
- * operator has requested, never by the state of a workflow.
+ * The invariants of a rollout. The model uses what happens on the machines and what the operator
+ * has requested, never the state of a workflow.
  */
 import type { OwnActivityRequest, StepAnswer } from '../../../activities/contract.ts';
 import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
@@ -16,7 +16,7 @@ const forwardSteps = new Set(
   'stop fence look copy publish validate swap repoint admit replace start probe'.split(' '),
 );
 
-/** A failure has reached the fleet after this, also through slow messages. */
+/** A failure reaches the fleet within this time, even with slow messages. */
 const reportedMs = 90_000;
 
 /** Temporal repeats a failed attempt within this time, before the workflow hears of it. */
@@ -38,17 +38,17 @@ interface Seen {
   /** Null between migrations, and after a failure. */
   moves: 'forward' | 'back' | null;
   task: ActivityTask | null;
-  /** Its last step has failed then, and none has begun since. */
+  /** When the member's last step failed, if no step has begun since. */
   failedMs: number | null;
   /** When its workflow was last terminated. */
   lostMs?: number;
-  /** When it was handed over. Nobody hears of the failure of an attempt that began before. */
+  /** When its workflow was handed over. The failure of an earlier attempt reaches no workflow. */
   handedMs?: number;
   /** Its agent has brought it back, and refuses the steps of its workflow until the next `own`. */
   isRescued?: boolean;
   /** Who decided its last rollback. */
   backBy: string | null;
-  /** It served on its target when an operator's rollback reached it. */
+  /** The member served on its target when an operator's rollback reached it. */
   isCalledBack: boolean;
   /** An operator has cancelled its rollback, and has requested nothing since. */
   isKept: boolean;
@@ -56,7 +56,7 @@ interface Seen {
   isOpen: boolean;
 }
 
-/** The late attempt of a terminated run, whose successor has taken a step since. */
+/** Whether the task is a late attempt of a terminated run whose successor has taken a step. */
 function isOvertaken({ scheduledMs }: ActivityTask, { task }: Seen): boolean {
   return scheduledMs < (task?.scheduledMs ?? 0);
 }
@@ -65,16 +65,16 @@ export class Model {
   readonly holds: StoredHolds;
   readonly promises: PromisedHolds;
   readonly downtimes: Downtimes;
-  /** The store answers, so that a new workflow can recall. */
+  /** Whether the store answers, so that a new workflow can read the stored run. */
   isStoreUp = (): boolean => true;
   readonly #server: Server;
   readonly #world: World;
   readonly #policy: RolloutPolicy;
   readonly #groups: ReadonlyMap<string, RaftGroup>;
   readonly #seen = new Map<RaftNode, Seen>();
-  /** Clusters that an operator has steered past their fleet. Its limits do not bind them. */
+  /** Clusters that an operator has steered directly. The fleet's limits do not bind them. */
   readonly #steered = new Set<string>();
-  /** Clusters whose members an operator has steered past their rollout, and its checks. */
+  /** Clusters whose members an operator has steered directly, bypassing the rollout's checks. */
   readonly #bypassed = new Set<string>();
   readonly #leftOut = new Set<string>();
   readonly #begun = new Set<string>();
@@ -87,11 +87,11 @@ export class Model {
   readonly #lostMs = new Map<string, number>();
   /** When a lost cluster got a new workflow, which must find a failure before it reports that. */
   readonly #foundMs = new Map<string, number>();
-  /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
+  /** The emergency stop in force. `arrivedMs` is set once all of its messages have arrived. */
   #stop: { arrivedMs: number } | null = null;
-  /** Something has happened after which a step that has failed may be taken again. */
+  /** Whether an event has occurred that allows a failed step to be retried. */
   #mayRetry = false;
-  /** Something has failed or was to go back, so a rollout may stop and ask its operator. */
+  /** After a failure or a rollback request, a rollout may stop and wait for its operator. */
   #mayStop = false;
   #mayFinalize = false;
   readonly #finalized = new Set<RaftNode>();
@@ -131,12 +131,12 @@ export class Model {
     for (const seen of this.#seen.values()) seen.isKept = false;
   }
 
-  /** A step that waits for an agent is asked for anew. */
+  /** A step that waits for an agent is requested again. */
   agentIsDown(): void {
     this.#mayRetry = true;
   }
 
-  /** Agents rescue their nodes meanwhile, and permissions expire. */
+  /** While the worker is down, agents rescue their nodes, and permissions expire. */
   workerIsDown(): void {
     this.promises.workerIsDown();
     for (const { name } of this.#world.nodes.values())
@@ -211,7 +211,7 @@ export class Model {
   terminated(workflowId: string): void {
     this.downtimes.startedOrLost(workflowId, false);
     if (workflowId.startsWith('cluster/')) this.#lostMs.set(workflowId, this.#world.nowMs);
-    // It takes a member that goes back at the end of a window for one that has failed.
+    // The next run treats a member that rolls back at the end of a window as failed.
     this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
     this.holds.terminated(workflowId);
@@ -318,7 +318,7 @@ export class Model {
     const isCancel = answer !== null && (task.request as { by?: string }).by !== 'quorumshift';
     if (name === 'decideForward') seen.isKept = isCancel && this.#server.inFlight === 0;
     if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;
-    // A run that follows a terminated one has failed before its first step.
+    // The successor of a terminated run has failed before its first step.
     if (name === 'own' && answer === null) seen.moves = null;
     if (name === 'own') seen.isRescued = false;
     // A failed cluster gives up its slot, while a member in transition is still brought back.
@@ -379,7 +379,7 @@ export class Model {
     if (by.startsWith('fleet/') && !node.isStopped) this.#checkStop(node, task);
   }
 
-  /** Whoever starts the rollout again, its machines get the policy of its first start. */
+  /** Checks that the machines get the policy of the rollout's first start, whoever restarts it. */
   #checkPolicy(node: RaftNode, { name, request }: ActivityTask): void {
     const { soakSeconds, finalize } = this.#policy;
     const isChanged =

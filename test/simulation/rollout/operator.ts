@@ -46,7 +46,7 @@ const remedies: Readonly<Record<string, string>> = {
 };
 
 export class Operator {
-  /** Any of these people makes the next request. */
+  /** The people among whom the author of the next request is chosen. */
   people: readonly string[] = ['operator'];
   onRequest: (workflowId: string, action: string) => void = () => {};
   onUnstoredHold: (workflowId: string) => void = () => {};
@@ -110,7 +110,7 @@ export class Operator {
       else if (action === 'pause' || action === 'stop') this.onUnstoredHold(workflowId);
       return true;
     } catch (error) {
-      // The status offers these if they are possible for some member or cluster.
+      // The status offers these actions if they are possible for any member or cluster.
       const isNamed =
         action === 'skip' || subject.member !== null || 'clusters' in subject || lift !== undefined;
       const isOffered = this.status(workflowId)?.actions.includes(action) === true;
@@ -171,7 +171,9 @@ export class Operator {
     await this.#server.update(workflowId, { name: 'resume', given }).catch(() => {});
   }
 
-  /** Runs the resume of a held or interrupted run, sometimes twice. False without one. */
+  /**
+   * Runs the printed resume of a held or interrupted run, sometimes twice. False if there is none.
+   */
   async #runPrinted(workflowId: string): Promise<boolean> {
     const [world, client] = [this.#world, this.#client];
     const { next = null } = (await client?.situation(workflowId)) ?? {};
@@ -181,13 +183,13 @@ export class Operator {
     this.#model.requested(subject, lift === undefined ? 'approve' : 'resume');
     if (lift?.length) this.onRequest(subject, 'resume');
     if (lift !== undefined) this.answers.requested('resume');
-    // Another hold or an interruption may have overtaken it.
+    // Another hold or an interruption may have overtaken the command.
     const send = () =>
       client
         .send(subject, next)
         .catch((error: unknown) => world.note('operator', messageOf(error)));
     await send();
-    // The models do not learn of the second one, so it must lift nothing.
+    // The models do not learn of the second run of the command, so that run must lift nothing.
     if (lift?.length && world.oneIn(2)) {
       world.reached.add('a printed command is run twice');
       world.after(world.pick([0, 5_000, 100_000]), () => void send());

@@ -6,7 +6,7 @@ import { World } from '../world.ts';
 
 export type Scope = 'cluster' | 'fleet';
 
-/** `faults.ts` says what each does. The numbers are its weights, for a cluster and for a fleet. */
+/** The weights of each fault, for a cluster and for a fleet. `faults.ts` implements the faults. */
 const weights = {
   'hook fails for a while': [5, 7],
   'disk fails for a while': [4, 7],
@@ -40,9 +40,9 @@ export type FaultKind = keyof typeof weights;
 
 export interface Fault {
   readonly kind: FaultKind;
-  /** What it waits for: the start of a migration or of a step, or the failure of a step. */
+  /** The event that triggers the fault: the start of a migration or a step, or a step's failure. */
   readonly at: 'start' | 'step' | 'rollback step' | 'finalize' | 'failure';
-  /** So many such moments pass first. It concerns the member of the next one. */
+  /** How many such events pass first. The fault hits the member of the next one. */
   readonly skip: number;
   readonly delayMs: number;
   /** Chooses the hook, the action or the duration. */
@@ -50,7 +50,7 @@ export interface Fault {
 }
 
 export interface Plan {
-  /** Of everything that the plan leaves open. */
+  /** The seed for every choice that the plan leaves open. */
   readonly seed: number;
   readonly scope: Scope;
   readonly clusters: number;
@@ -60,7 +60,7 @@ export interface Plan {
   readonly slowOneIn: number;
   /** One in so many keep-alives does not reach its agent, but never three in a row. */
   readonly losesKeepAliveOneIn?: number;
-  /** So many step-downs of each group end with the same leader. */
+  /** How many step-downs in each group end with the same leader. */
   readonly futileStepDowns?: number;
   /** The operator has no files, and continues an interrupted run by `resume` alone. */
   readonly resumes?: boolean;
@@ -76,14 +76,14 @@ export interface Plan {
   readonly faults: readonly Fault[];
 }
 
-/** The first two end while members are being moved. */
+/** The first two windows end while members are migrating. */
 const windows = [
   { from: '00:00', to: '00:01' },
   { from: '00:06', to: '00:08' },
   { from: '00:15', to: '23:00' },
 ];
 
-/** An interrupted rollout misses the first, and an operator who is away misses the second too. */
+/** An interrupted rollout misses the first window, and an absent operator misses the second too. */
 const nightWindows = [
   { from: '00:00', to: '00:02' },
   { from: '00:30', to: '01:30' },

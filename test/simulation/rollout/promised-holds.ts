@@ -1,6 +1,6 @@
 /**
- * What the answer to a pause or a stop during an outage has promised (OPS-20). It is judged by the
- * permissions that members get, and by what happens on the machines.
+ * Checks what the answer to a pause or a stop during an outage has promised (OPS-20). The check
+ * uses the permissions that members get, and what happens on the machines.
  */
 import { isAbove } from '../../../core/situation/situation.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
@@ -11,14 +11,14 @@ import type { RaftNode } from './raft-group.ts';
 /** A cluster may act on an answer of the store that is 15 s old, and its order may then queue. */
 const answeredMs = 15_000 + 20_000;
 
-/** The longest way of a signal and its answer. */
+/** The longest time that a signal and its answer take. */
 const signalMs = 16_000;
 
 export class PromisedHolds {
   readonly #world: World;
   /** By rollout, since when none of its members may get a permission. */
   readonly #keptMs = new Map<string, number>();
-  /** Since when somebody repairs the node, because its machine has confirmed the pause. */
+  /** By node, since when it is being repaired, because its machine has confirmed the pause. */
   readonly #repairedMs = new Map<RaftNode, number>();
   readonly #permittedMs = new Map<RaftNode, number>();
   readonly #orderedMs = new Map<RaftNode, number>();
@@ -52,7 +52,7 @@ export class PromisedHolds {
       if (workflowId === `replica/${node.name}`) this.#repairedMs.delete(node);
   }
 
-  /** An order that is on its way keeps the next one in its queue until a worker is back. */
+  /** An order in transit keeps the next one in its queue until a worker is back. */
   workerIsDown(): void {
     const { nowMs } = this.#world;
     for (const [node, atMs] of this.#orderedMs)

@@ -57,7 +57,7 @@ export class Resuming {
     return accounts?.[0]?.holds ? readSituation(this.sources, { workflowId, id, accounts }) : null;
   }
 
-  /** @returns the rollout that it has started a workflow for; null if there is none to continue */
+  /** @returns the rollout that has got a new workflow, or null if there is none to continue */
   async resume(name: string, operationId = this.#server.newId()): Promise<string | null> {
     const answer = await this.#continue(name, { ifInterrupted: true }, operationId).catch(
       (error: unknown) => {
@@ -68,7 +68,7 @@ export class Resuming {
     return answer?.continued?.name.replace(' ', '/') ?? null;
   }
 
-  /** The whole command. */
+  /** Runs the whole `resume` command. */
   async send(workflowId: string, form: ResumeForm): Promise<Accepted> {
     const id = latestOf(this.#server, workflowId)?.id ?? '';
     return (

@@ -227,7 +227,7 @@ class RolloutSimulation implements AgentObserver {
     const beganMs = world.nowMs;
     const wasStoreDown = (): boolean => this.#control.storeDownUntilMs > beganMs;
     const { past } = (await this.#resuming.sources.recall({ subject: workflowId })) ?? {};
-    // Nothing but the store knows a lost run, and it knows none that it has not heard of.
+    // Only the store can know a lost run, and this run never reached the store.
     if (past === undefined && server.runOf(workflowId) === undefined) return;
     if (past?.endedMs != null) {
       this.#isOver = true;

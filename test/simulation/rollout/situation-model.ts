@@ -6,11 +6,11 @@ import type { ControlPlane } from './control-plane.ts';
 import type { RaftNode } from './raft-group.ts';
 import type { Resuming } from './resuming.ts';
 
-/** A request has reached the store and every parent after this, also through slow messages. */
+/** A request reaches the store and every parent within this time, even with slow messages. */
 const newsMs = 120_000;
 
 export class SituationModel {
-  /** Then a status can only repeat the last report of the node. */
+  /** While a node's agent is down, a status can only repeat the node's last report. */
   isAgentDown = (_node: RaftNode): boolean => false;
   readonly #server: Server;
   readonly #control: ControlPlane;
@@ -20,7 +20,7 @@ export class SituationModel {
   readonly #standing = new Set<string>();
   /** By run, the time of its last pause, stop or resume, until its hold is certainly lifted. */
   readonly #requested = new Map<string, number>();
-  /** The last request or fault. A status may lag behind it. */
+  /** The time of the last request or fault. A status may lag behind it. */
   #changedMs = 0;
   /** An operator has taken a part out of the rollout, or rolls it back, which lifts pauses. */
   #isSteered = false;

@@ -15,7 +15,7 @@ export class StandingDecisions {
   isEnding = (_workflowId: string): boolean => false;
   readonly #server: Server;
   readonly #control: ControlPlane;
-  /** The root first. */
+  /** The workflow ids of the rollouts, the root first. */
   readonly #rollouts: readonly string[];
   /** By id, the decisions that the store has shown as standing, and the ends of their clusters. */
   readonly #seen = new Map<string, { decision: Decision; ends: number }>();
@@ -57,7 +57,7 @@ export class StandingDecisions {
     }
   }
 
-  /** A cluster that ends takes its decisions along. NaN while it is recording its end. */
+  /** Counts the cluster's ends, each of which ends its decisions. NaN while it records an end. */
   #endsOf({ subject }: Decision): number {
     const cluster = `cluster/${subject.split('/')[1]}`;
     return this.isEnding(cluster) ? NaN : (this.#server.ends.get(cluster) ?? 0);

@@ -1,6 +1,6 @@
 /**
- * The pauses and stops that an operator has asked for, and the store has. Only a request to a
- * running workflow lifts one, so the resume that continues an interrupted run does not.
+ * The pauses and stops that an operator has requested and the store has recorded. Only a request to
+ * a running workflow lifts one, so the resume that continues an interrupted run does not.
  */
 import type { AuditEntry } from '../../../activities/contract.ts';
 import { isByPerson } from '../../../core/decisions/decision.ts';
@@ -33,7 +33,7 @@ export class StoredHolds {
   }
 
   audited({ subject, action, by, reason }: AuditEntry): void {
-    // A run that has ended takes its pause along, unless it can be resumed.
+    // A run's pause ends with the run, unless the run can be resumed.
     if (action === 'end' && !reason?.includes(': abandoned')) this.#holds.delete(subject);
     const hold = this.#holds.get(subject);
     // The line of an earlier resume may follow a later pause's request, but never its line.
@@ -59,12 +59,12 @@ export class StoredHolds {
     return this.#holds.get(workflowId)?.isStored === true;
   }
 
-  /** Whether a step that was scheduled then has begun during the workflow's stored hold. */
+  /** Whether a step that was scheduled at this time began during the workflow's stored hold. */
   binds(workflowId: string, scheduledMs: number): boolean {
     return scheduledMs > (this.#holds.get(workflowId)?.sinceMs ?? Infinity);
   }
 
-  /** Children learn of it only while their parent has a workflow. */
+  /** Children learn of a hold only while their parent has a workflow. */
   async #arrive(workflowId: string, hold: Hold): Promise<void> {
     const server = this.#server;
     const stepMs = 10_000;

@@ -42,7 +42,7 @@ test('the approval of a wave is refused once another wave waits', async () => {
   await expect(fleet.request(prod, 'approve', { waveName: 'w2' })).rejects.toThrow('but it is w3');
 });
 
-test('a fleet that is resumed after a failure is in progress, with its budget still spent', async () => {
+test('a fleet that is resumed after a failure is shown as in progress, although its failure budget is still spent', async () => {
   const fleet = await openFleet({ finalize: 'manual' });
   fleet.break('start c1/n2');
   fleet.rollOut('fleet');
@@ -54,7 +54,7 @@ test('a fleet that is resumed after a failure is in progress, with its budget st
   expect(headlineOf(fleet, prod)).toBe('In progress');
 });
 
-test('no cluster needs attention while the resume of a stop is on its way', async () => {
+test('just after its emergency stop is lifted, a fleet is shown as in progress, although a cluster still reports the pause', async () => {
   const fleet = await openFleet({ finalize: 'manual', soakSeconds: 0 });
   fleet.rollOut('fleet');
   await fleet.after('c1/n1 fence');
@@ -66,7 +66,7 @@ test('no cluster needs attention while the resume of a stop is on its way', asyn
   expect(headlineOf(fleet, prod)).toBe('In progress');
 });
 
-test('a member that its own operator rolls back has not failed', async () => {
+test('a member that an operator rolls back directly is shown as rolled back, not as failed', async () => {
   const fleet = await openFleet({ finalize: 'manual' });
   fleet.rollOut('cluster');
   await fleet.waits(c1, 'finalize');

@@ -1,4 +1,4 @@
-/** A rollout whose requests, reports and failures cross still ends, and says what is true. */
+/** When requests, reports and failures race, a rollout still ends and reports the true state. */
 import { expect, test } from 'vitest';
 
 import type { StartOptions } from '../temporal/workflow-run.ts';
@@ -6,7 +6,7 @@ import { minuteMs, openFleet } from './open-fleet.ts';
 
 const { Resuming } = await import('../rollout/resuming.ts');
 
-test('a start that no agent can allow is withdrawn, and the advised resume ends it', async () => {
+test('if the agent cannot confirm that a node has no process, the announced retry of its start is withdrawn, and the advised resumes finish the rollback', async () => {
   const fleet = await openFleet({ onFailure: 'rollback-cluster' });
   const client = new Resuming(fleet.server, fleet.control);
   const run = fleet.rollOut('cluster');
@@ -33,7 +33,7 @@ test('a start that no agent can allow is withdrawn, and the advised resume ends 
   expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
 });
 
-test('another policy reaches no member of a finalized rollout while the store is down', async () => {
+test('while the store is down, restarting a finalized rollout with another policy starts no member, and later fails', async () => {
   const fleet = await openFleet();
   const run = fleet.rollOut('cluster');
   await fleet.waits(run, 'finalize');
@@ -57,7 +57,7 @@ test('another policy reaches no member of a finalized rollout while the store is
   expect(await fleet.ends(run)).toBe('finalized');
 });
 
-test('a failure is notified once, although a start of its migration has crossed it', async () => {
+test('a member’s failure is notified once, even if a late duplicate start of its migration fails too', async () => {
   const fleet = await openFleet();
   let start: StartOptions | undefined;
   fleet.server.onStart = (options) => {
@@ -84,7 +84,7 @@ test.for([
   ['cluster/c1', 'disk'],
   ['operator', 'disk'],
 ] as const)(
-  'a pause by %s leaves the failure of a %s, and retries nothing [ROLL-6]',
+  'a pause by %s keeps a member’s %s failure in its status, and retries nothing [ROLL-6]',
   async ([by, broken]) => {
     const fleet = await openFleet({ onFailure: 'hold' });
     const [run, member] = [fleet.rollOut('cluster'), 'replica/c1/n1'];
@@ -106,7 +106,7 @@ test.for([
 );
 
 test.for(['fleet', 'cluster'] as const)(
-  'the advice of a %s continues a paused member that was terminated after its failure [OPS-16]',
+  'the commands that a %s’s status advises continue a member that failed, was paused and was then terminated [OPS-16]',
   async (scope) => {
     const fleet = await openFleet({ onFailure: 'hold' });
     const client = new Resuming(fleet.server, fleet.control);

@@ -1,4 +1,4 @@
-/** A fleet's requests, reports and calls that cross each other. */
+/** Races between a fleet's requests, reports and calls. */
 import { describe, expect, test } from 'vitest';
 
 import type { Decision, DecisionKind } from '../../../core/decisions/decision.ts';
@@ -75,7 +75,7 @@ async function act(
   return { state, sent };
 }
 
-/** The rollout of `c1` runs, and touches no machine while a test looks at it. */
+/** Starts the rollout of `c1`, which touches no machine because its agents are down. */
 async function withCluster(): Promise<ScriptedFleet> {
   const fleet = await openFleet(closed);
   for (const host of ['m1', 'm2', 'm3']) fleet.break(`agent ${host}`);
@@ -91,7 +91,7 @@ describe('a cluster that is found running [OPS-6]', () => {
     ['finalized', 'during the look-up', { standing: 'ended', absent: false }],
     ['abandoned', 'during the look-up', { standing: 'failed', absent: true }],
     ['abandoned', 'before the answer to the start', { standing: 'failed', absent: true }],
-  ] as const)('keeps the outcome %s that it reports %s', async (outcome, when, expected) => {
+  ] as const)('a fleet keeps the outcome %s, reported %s', async (outcome, when, expected) => {
     const { state, sent } = await act(await withCluster(), {}, async (parts) => {
       const started = parts.rollouts.start(parts.member);
       if (when === 'during the look-up') await condition(() => parts.member.standing === 'foreign');
@@ -102,7 +102,7 @@ describe('a cluster that is found running [OPS-6]', () => {
     expect(sent).toEqual([]);
   });
 
-  test.each(['r1', 'another'])('is started again if its rollout %s has just ended', async (id) => {
+  test.each(['r1', 'another'])('a cluster is retried if its rollout %s just ended', async (id) => {
     const fleet = await withCluster();
     Object.assign(fleet.server.memoOf('cluster/c1') ?? {}, { rolloutId: id });
     const { state, sent } = await act(fleet, {}, async ({ rollouts, member }) => {
@@ -115,7 +115,7 @@ describe('a cluster that is found running [OPS-6]', () => {
     expect(sent).toEqual([]);
   });
 
-  test('gets no order that was queued before it turned out to be another rollout’s', async () => {
+  test('a fleet sends no queued order to a cluster that turns out to belong to another rollout', async () => {
     const fleet = await withCluster();
     Object.assign(fleet.server.memoOf('cluster/c1') ?? {}, { rolloutId: 'another' });
     const { state, sent } = await act(fleet, {}, (parts) => {
@@ -135,7 +135,7 @@ describe('a cluster that is found running [OPS-6]', () => {
       { bytesPerSecond: 9, site: { allow: ['low-space'] } },
       ['throttle low-space'],
     ],
-  ])('%s [OPS-16]', async (_name, given, orders) => {
+  ])('a cluster that its fleet takes over %s [OPS-16]', async (_name, given, orders) => {
     const { sent } = await act(await withCluster(), given, ({ rollouts, member }) =>
       rollouts.coordinate([member]),
     );
@@ -143,7 +143,7 @@ describe('a cluster that is found running [OPS-6]', () => {
   });
 });
 
-test('a start that fails for another reason is not taken for a running cluster', async () => {
+test('a fleet does not mistake an unrelated start error for a cluster that is already running', async () => {
   const fleet = await openFleet();
   fleet.server.onStart = () => {
     throw new Error('the namespace is gone');
@@ -158,7 +158,7 @@ test.each<[Begun, object, string[]]>([
   [{ absent: true }, { signed }, []],
   [{ standing: 'foreign' }, { signed }, []],
   [{ standing: 'ended' }, { signed }, []],
-])('to a cluster with %j, a repeated start with %j sends %j', async (member, given, expected) => {
+])('a fleet’s cluster with %j, restarted with %j, is sent %j', async (member, given, expected) => {
   const { sent } = await act(await openFleet(), { clusters: [member] }, ({ rollouts }) =>
     rollouts.passOn(given),
   );
@@ -171,7 +171,7 @@ test.each<[Begun, object]>([
     { standing: 'ended', heardMs: 5 },
     { standing: 'ended', lost: 0, heardMs: 5 },
   ],
-])('a silent cluster with %j and no workflow becomes %j [OPS-6]', async (given, expected) => {
+])('a fleet’s cluster with %j and no workflow is marked %j [OPS-6]', async (given, expected) => {
   const { state } = await act(await openFleet(), { clusters: [given] }, ({ rollouts, member }) =>
     rollouts.ask([member]),
   );
@@ -188,7 +188,7 @@ describe('a skip [ROLL-7]', () => {
     [{ standing: 'failed', ...preflight, absent: true }, [], 'ended'],
     [{ standing: 'failed', said: { stage: 'failed' } }, [], 'ended'],
     [unread, ['c0 abandon'], 'ended'],
-  ])('of a cluster with %j sends %j, and leaves it %s', async (member, orders, standing) => {
+  ])('skipping a cluster with %j sends %j, and marks it %s', async (member, orders, standing) => {
     const state = described({ clusters: [member] });
     await inWorkflow(await openFleet(), prod, () =>
       requests.fleetRequests.skip.apply(state, { ...operation, cluster: 'c0' }),
@@ -199,7 +199,7 @@ describe('a skip [ROLL-7]', () => {
   test.each([
     [[], ['c1']],
     [['c1'], []],
-  ])('of %j leaves the lost clusters %j to start again [OPS-16]', async (skip, expected) => {
+  ])('a resumed fleet that skips %j restarts the clusters %j [OPS-16]', async (skip, expected) => {
     const fleet = await withCluster();
     fleet.server.terminate('cluster/c1');
     const opening = { is: 'adopted', settledMs: 0, lostFrom: 0 } as const;
@@ -209,14 +209,14 @@ describe('a skip [ROLL-7]', () => {
     expect(state.clusters.map(({ cluster }) => cluster)).toEqual(expected);
   });
 
-  test('is accepted for a cluster that the fleet has not read yet', async () => {
+  test('a fleet accepts the skip of a cluster that it has not read from the store yet', async () => {
     const fleet = await waitingFleet(3);
     await fleet.request(prod, 'skip', { cluster: 'c3' });
     expect(fleet.audited(prod)).toBe('start skip');
   });
 });
 
-test('a page that is read twice lists no cluster twice', async () => {
+test('a fleet that reads the same page of clusters twice queues each cluster once', async () => {
   const given = { clusters: [], candidates: [] };
   const { state } = await act(await openFleet(), given, async (run) => {
     await fleetActions['read-clusters'](run, { from: 0 });
@@ -235,7 +235,7 @@ describe('a rollback', () => {
   test.each<[string, Described, string[], string]>([
     ['skips another rollout’s cluster', { clusters: [{ standing: 'foreign' }] }, [], 'ended'],
     ['is ordered again at a retry', { clusters: [again] }, ['rollback', 'resume'], 'under-way'],
-  ])('%s', async (_name, given, orders, standing) => {
+  ])('a fleet’s rollback %s', async (_name, given, orders, standing) => {
     const { state, sent } = await act(
       await withCluster(),
       { ...given, decisions: [recordOf('rolled-back')] },
@@ -244,7 +244,7 @@ describe('a rollback', () => {
     expect([sent, state.clusters[0]?.standing]).toEqual([orders, standing]);
   });
 
-  test('that is requested twice while the store is down runs to its end [ROLL-6]', async () => {
+  test('a fleet’s rollback that is requested twice while the store is down still finishes [ROLL-6]', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     await fleet.waits(fleet.rollOut('fleet'), 'soak');
     fleet.control.storeDownUntilMs = fleet.world.nowMs + 5_000;
@@ -265,7 +265,7 @@ describe('a request', () => {
     [{}, 'r1', true],
     [{}, 'an earlier rollout', false],
   ])(
-    'to stop that the store has kept, in %j and for %s: %s [OPS-20]',
+    'a fleet in the state %j that gets a queued stop for %s obeys it: %s [OPS-20]',
     async (given, id, isTaken) => {
       const { state } = await act(await openFleet(), { ...given, clusters: [] }, (parts) =>
         served(parts, 'keptHold', { id, hold }),
@@ -274,7 +274,7 @@ describe('a request', () => {
     },
   );
 
-  test('to lift one of two pauses leaves the fleet paused [OPS-16]', async () => {
+  test('lifting one of a fleet’s two pauses leaves the other in force [OPS-16]', async () => {
     const [ann, bob] = [recordOf('paused', 'ann'), recordOf('paused', 'bob')];
     const given = { ...operation, ends: [ann.id], atMs: 2 };
     const { state, sent } = await act(await openFleet(), { decisions: [ann, bob] }, (parts) =>
@@ -283,7 +283,7 @@ describe('a request', () => {
     expect([state.decisions, sent]).toEqual([[bob, ...liftOf(prod, [ann.id], given)], ['decide']]);
   });
 
-  test('that repeats a signed approval is marked, so that it approves no further wave', async () => {
+  test('a signed approval of a wave that needs none is marked as repeated, so that it approves no further wave', async () => {
     const given: Described = { policy: { approval: 'per-wave', waves: [{ clusters: 2 }] } };
     const { state } = await act(
       await openFleet(),
@@ -293,7 +293,7 @@ describe('a request', () => {
     expect(state.log.lines).toMatchObject([{ request: { given: { wave: 0, isRepeated: true } } }]);
   });
 
-  test('to allow names its overrides in the audit log [SITE-1]', async () => {
+  test('a fleet’s audit line for an allow request names the overrides [SITE-1]', async () => {
     const allow = ['low-space', 'stop-leader'];
     const { state } = await act(await openFleet(), {}, (parts) =>
       served(parts, 'allow', { ...operation, allow }),
@@ -307,7 +307,7 @@ test.each<[string, { hasEnded?: true; isThrottled?: true; isRead?: true }, unkno
   ['keeps its own newer limit', { isThrottled: true }, [decision, null]],
   ['takes nothing from a run that has ended', { hasEnded: true }, [null, null]],
   ['reads them only once', { isRead: true }, [null, null]],
-])('a new workflow %s [OPS-16]', async (_name, { hasEnded, isThrottled, isRead }, expected) => {
+])('a resumed fleet %s [OPS-16]', async (_name, { hasEnded, isThrottled, isRead }, expected) => {
   const fleet = await openFleet();
   const { audit, runs, decisions } = fleet.control.store;
   const earlier = stateOf({ bytesPerSecond: 5 });
@@ -344,7 +344,7 @@ describe('the end of a fleet’s run', () => {
     [true, false, 'continued'],
     [false, true, 'completed'],
     [true, true, 'completed'],
-  ])('cuts no request off (long history: %s, abandoned: %s)', async (isLong, isAbandoned, as) => {
+  ])('a closing fleet still answers (long: %s, abandoned: %s)', async (isLong, isAbandoned, as) => {
     const fleet = await waitingFleet();
     const run = fleet.server.runOf(prod);
     const refusal = slowSkip(fleet);
@@ -365,7 +365,7 @@ describe('the end of a fleet’s run', () => {
     [1_500, undefined],
     [1_501, 'continued'],
   ])(
-    'is decided by its history, and after %i events the result is %s',
+    'with %i events in its history, a fleet’s workflow closes as: %s',
     async (historyLength, as) => {
       const fleet = await waitingFleet();
       const run = fleet.server.runOf(prod);
@@ -376,7 +376,7 @@ describe('the end of a fleet’s run', () => {
   );
 
   test.each(['is down', 'refuses it'])(
-    'that is abandoned while the store %s has no start line in the audit log [OPS-16]',
+    'a fleet that is abandoned while the store %s has no start line in the audit log [OPS-16]',
     async (how) => {
       const fleet = await openFleet();
       const open = (): Promise<never> => Promise.reject(new Error('the disk is full'));
@@ -390,14 +390,14 @@ describe('the end of a fleet’s run', () => {
   );
 });
 
-test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]', async () => {
+test('cancelling a fleet’s workflow acts as an emergency stop, and is audited [OPS-3]', async () => {
   const fleet = await waitingFleet();
   fleet.server.runOf(prod)?.cancel();
   expect(await fleet.waits(prod, 'stopped')).toBe('cancel stopped it: the workflow was cancelled');
   expect(fleet.audited(prod)).toBe('start stop');
 });
 
-test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
+test('after a continue-as-new, a fleet contacts only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
   const args = JSON.parse(
@@ -416,7 +416,7 @@ test('a new run asks only the running clusters that have not reported [OPS-6]', 
   expect(signalled).toEqual(['cluster/c1 coordinateCluster']);
 });
 
-test('a fleet shows that its pinned configuration is missing, until it is back', async () => {
+test('a fleet reports that its pinned configuration is missing, and continues once it is back', async () => {
   const fleet = await openFleet({ ...closed, clusters: 3 });
   const { snapshots } = fleet.control.store;
   const { page } = snapshots;

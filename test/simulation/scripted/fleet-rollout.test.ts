@@ -9,7 +9,7 @@ describe('a fleet', () => {
   const waves = [{ clusters: 1 }, { clusters: '100%' }];
   const two = { clusters: 2, shape: 'binary', waves } as const;
 
-  test('needs an approval for its second wave, also if every run continues as new', async () => {
+  test('a fleet waits for the approval of its second wave, even if all its workflows continue as new', async () => {
     const fleet = await openFleet({ ...two, approval: 'per-wave' });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n2 stop');
@@ -31,7 +31,7 @@ describe('a fleet', () => {
     expect(fleet.notified.filter((line) => line.endsWith('ended'))).toEqual([`${run} ended`]);
   });
 
-  test('stops in an emergency without its store, and then rolls back what has begun', async () => {
+  test('an emergency stop works while the store is down, and a fleet’s rollback waits until the stop is lifted', async () => {
     const fleet = await openFleet(two);
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n2 stop');
@@ -49,7 +49,7 @@ describe('a fleet', () => {
     expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
   });
 
-  test('begins no cluster beyond its failure budget, and retries at a resume', async () => {
+  test('a fleet begins no further cluster once its failure budget is spent, and a resume retries the failed cluster', async () => {
     const fleet = await openFleet({ ...two, finalize: 'per-cluster' });
     fleet.break('replace c1/n1');
     const run = fleet.rollOut('fleet');
@@ -69,7 +69,7 @@ describe('a fleet', () => {
     ]);
   });
 
-  test('skips a blocked cluster, says so, and serves the next [ROLL-7]', async () => {
+  test('a fleet skips a cluster that stays blocked, notifies of the skip, and migrates the next cluster [ROLL-7]', async () => {
     const fleet = await openFleet({ ...two, finalize: 'per-wave', skipBlockedAfterSeconds: 60 });
     fleet.break('agent m1');
     expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('partly');
@@ -79,7 +79,7 @@ describe('a fleet', () => {
     );
   });
 
-  test('waits for another rollout of its cluster, and leaves that one alone', async () => {
+  test('a fleet waits for a cluster that has another rollout, and does not pass its pause on to that rollout', async () => {
     const fleet = await openFleet({ shape: 'binary', approval: 'per-cluster' });
     const input = { ...fleet.rollouts[0], rolloutId: 'other' };
     const args = [{ rollout: { kind: 'given', input }, coordinator: null }];
@@ -96,14 +96,14 @@ describe('a fleet', () => {
     await fleet.until(() => fleet.server.memoOf('cluster/c1')?.['rolloutId'] === 'r1');
   });
 
-  test('moves every member’s storage before it upgrades any program', async () => {
+  test('a two-stage fleet rollout migrates every member’s storage before it upgrades any program', async () => {
     const fleet = await openFleet({ shape: 'staged', finalize: 'per-cluster' });
     expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('finalized');
     const changes = fleet.steps.join().match(/swap|replace/g);
     expect(changes?.join(' ')).toBe('swap swap swap replace replace replace');
   });
 
-  test('waits for its window to begin, but not once every cluster soaks', async () => {
+  test('a fleet waits for its window before it begins, but no longer shows that wait once every cluster soaks', async () => {
     const windows = [{ from: '00:05', to: '00:08' }];
     const fleet = await openFleet({ shape: 'binary', soakSeconds: 3600, windows });
     const run = fleet.rollOut('fleet');
@@ -112,7 +112,7 @@ describe('a fleet', () => {
     expect([fleet.did('probe'), fleet.status(run)?.waiting?.kind]).toEqual([members, 'soak']);
   });
 
-  test('that is started again takes its cluster over, and can pause and resume it', async () => {
+  test('a fleet that is terminated and started again takes over its running cluster, and can pause and resume it', async () => {
     const fleet = await openFleet({ shape: 'binary', approval: 'per-cluster' });
     const run = fleet.rollOut('fleet');
     await fleet.waits('cluster/c1', 'approval');
@@ -131,7 +131,7 @@ describe('a fleet', () => {
     }
   });
 
-  test('takes clusters on the same machines in turn, also after it was terminated', async () => {
+  test('a fleet migrates clusters that share machines one after the other, even after it was terminated and restarted', async () => {
     const fleet = await openFleet({ ...two, machines: 3, waves: [{ clusters: '100%' }] });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n1 stop');

@@ -21,7 +21,7 @@ async function open(setting: Setting = {}) {
 }
 
 describe('a frozen cluster', () => {
-  test('begins nothing, names the freeze, and continues after the lift', async () => {
+  test('the rollout of a frozen cluster takes no step, names the freeze, and continues once it is lifted', async () => {
     const { fleet, freezing } = await open();
     const id = freezing.create({ cluster: 'c1' });
     fleet.rollOut('cluster');
@@ -36,7 +36,7 @@ describe('a frozen cluster', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
-  test('continues at the signal of a store worker, but only if the freeze is lifted', async () => {
+  test('a store worker’s signal wakes a frozen rollout only if the freeze has really been lifted', async () => {
     const { fleet, freezing } = await open();
     const id = freezing.create({ cluster: 'c1' });
     fleet.rollOut('cluster');
@@ -51,7 +51,7 @@ describe('a frozen cluster', () => {
     expect(await isFrozenAfterSignal()).toBe(false);
   });
 
-  test('starts its stopped member again, and stops no other until the freeze ends', async () => {
+  test('after a freeze begins, a rollout restarts its stopped member, and stops no other until the freeze ends', async () => {
     const { fleet, freezing } = await open();
     fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -66,7 +66,7 @@ describe('a frozen cluster', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
-  test('transfers no leadership', async () => {
+  test('a rollout does not transfer leadership during a freeze', async () => {
     const { fleet, freezing } = await open();
     fleet.rollOut('cluster');
     await fleet.after('c1/n2 stop');
@@ -81,7 +81,7 @@ describe('a frozen cluster', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
-  test('gives no permission that reaches past the start of a coming freeze', async () => {
+  test('a permission to stop a member expires when a planned freeze begins', async () => {
     const { fleet, freezing } = await open();
     const fromMs = fleet.world.nowMs + 20_000;
     const id = freezing.create({ fromMs });
@@ -100,7 +100,7 @@ describe('a frozen cluster', () => {
     ['cluster', 'per-cluster'],
     ['fleet', 'per-wave'],
   ] as const)(
-    'of a %s is finalized by an operator, but not by the policy %s',
+    'during a freeze, a %s is finalized by an operator’s request, but not by the policy %s',
     async ([scope, finalize]) => {
       const { fleet, freezing } = await open({ finalize, soakSeconds: 600 });
       const root = fleet.rollOut(scope);
@@ -114,7 +114,7 @@ describe('a frozen cluster', () => {
     },
   );
 
-  test('rolls back, and its new workflow is frozen too', async () => {
+  test('a rollout that is lost and resumed during a freeze stays frozen, and can be rolled back', async () => {
     const { fleet, freezing } = await open();
     fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -131,7 +131,7 @@ describe('a frozen cluster', () => {
     expect(await fleet.ends(cluster)).toBe('rolled-back');
   });
 
-  test('does not keep a node from its rescue [AVAIL-6]', async () => {
+  test('a freeze does not keep the agent from restarting a node whose rollout was terminated [AVAIL-6]', async () => {
     const { fleet, freezing } = await open();
     fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -141,7 +141,7 @@ describe('a frozen cluster', () => {
     expect(fleet.node('c1/n1').isStopped).toBe(false);
   });
 
-  test('asks the store about every five minutes once it has waited for long', async () => {
+  test('a rollout that has been frozen for an hour polls the store about every five minutes', async () => {
     const { fleet, freezing } = await open();
     freezing.create();
     fleet.rollOut('cluster');
@@ -155,7 +155,7 @@ describe('a frozen cluster', () => {
 });
 
 describe('a fleet', () => {
-  test('passes over a frozen cluster, which takes no slot, and its wave waits', async () => {
+  test('a fleet migrates the rest of a wave around a frozen cluster, and begins the next wave only after the lift', async () => {
     const waves = [{ clusters: 2 }, { clusters: '100%' }];
     const { fleet, freezing, stoppedClusters } = await open({ ...inOneWave, clusters: 3, waves });
     const id = freezing.create({ cluster: 'c1' });
@@ -169,7 +169,7 @@ describe('a fleet', () => {
   });
 
   test.for(['a skip', 'skipBlockedAfterSeconds', 'its deadline'])(
-    'ends without the frozen cluster after %s',
+    'a fleet ends without its frozen cluster after %s',
     async (how) => {
       const { fleet, freezing, stoppedClusters } = await open({
         ...inOneWave,
@@ -188,7 +188,7 @@ describe('a fleet', () => {
     },
   );
 
-  test('begins its clusters when the freeze of everything ends', async () => {
+  test('a fleet begins no cluster during a global freeze, and finishes after the freeze expires', async () => {
     const { fleet, freezing } = await open({ ...inOneWave, clusters: 2 });
     freezing.create({ untilMs: fleet.world.nowMs + hourMs });
     fleet.rollOut('fleet');
@@ -200,7 +200,7 @@ describe('a fleet', () => {
 });
 
 describe('a single migration', () => {
-  test('waits before its stop, and leaves its group’s lock to others', async () => {
+  test('a frozen single migration waits before it stops its node, and does not hold the group’s lock', async () => {
     const { fleet, freezing } = await open();
     const id = freezing.create({ cluster: 'c1' });
     fleet.migrate('c1/n1', { finalize: 'auto' });
@@ -211,7 +211,7 @@ describe('a single migration', () => {
     expect(await fleet.ends(member)).toBe('finalized');
   });
 
-  test('starts its stopped node, and is finalized only by an operator', async () => {
+  test('a single migration that is frozen midway restarts its node, and is finalized only by an operator', async () => {
     const { fleet, freezing } = await open();
     fleet.migrate('c1/n1', { finalize: 'auto' });
     await fleet.after('c1/n1 stop');
@@ -223,7 +223,7 @@ describe('a single migration', () => {
     expect(await fleet.ends(member)).toBe('finalized');
   });
 
-  test('does not depend on the store, and then goes by its last answer', async () => {
+  test('a frozen single migration keeps waiting while the store is down, even past the freeze’s end', async () => {
     const { fleet, freezing } = await open();
     freezing.create({ untilMs: fleet.world.nowMs + hourMs });
     fleet.migrate('c1/n1', { finalize: 'manual' });
@@ -235,7 +235,7 @@ describe('a single migration', () => {
     await fleet.after('c1/n1 start');
   });
 
-  test('stops no node while it cannot tell, unless an operator allows that [OPS-25]', async () => {
+  test('a single migration that cannot check for freezes stops no node, unless an operator allows unknown-freezes [OPS-25]', async () => {
     const fleet = await openFleet();
     fleet.control.storeDownUntilMs = Infinity;
     fleet.migrate('c1/n1');
@@ -250,7 +250,7 @@ describe('a single migration', () => {
     expect(fleet.audited(member)).toContain('allow');
   });
 
-  test('rolls back while it cannot tell, but does not finalize by itself [OPS-25]', async () => {
+  test('a single migration that cannot check for freezes does not finalize by itself, but can be rolled back [OPS-25]', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1', { finalize: 'auto' }), 'soak');
     fleet.control.storeDownUntilMs = Infinity;

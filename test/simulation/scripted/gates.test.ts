@@ -42,7 +42,7 @@ async function open(setting: Setting = {}) {
 }
 
 describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
-  test('are asked in their order, once for each occasion, and learn what it is about', async () => {
+  test('a rollout asks its gates in order, once for each cluster, member and finalize, and names the members concerned', async () => {
     const gates = { beforeCluster: ['a', 'b'], beforeMember: ['a'], beforeFinalize: ['b'] };
     const { fleet, asked } = await open({ gates });
     expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('finalized');
@@ -64,7 +64,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
   });
 
   test.for(['fail', 'unknown'] as const)(
-    'stop nothing while one says %s, and notify once',
+    'while a gate answers %s, the rollout stops no node, and notifies once',
     async (answer) => {
       const { fleet, says, asked, shown } = await open({ gates: { beforeCluster: ['a', 'b'] } });
       says['b'] = answer;
@@ -84,7 +84,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     },
   );
 
-  test('let a stopped member start again, and stop no other', async () => {
+  test('when a gate begins to fail, the stopped member still restarts, and no other member is stopped', async () => {
     const { fleet, says } = await open({ gates: { beforeMember: ['a'] } });
     fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -99,7 +99,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect(await fleet.ends(cluster)).toBe('rolled-back');
   });
 
-  test('are asked again if the stop comes long after their pass, and then keep no lock', async () => {
+  test('a gate whose pass has expired is asked again before the stop, and the group’s lock is released while it fails', async () => {
     const { fleet, says, asked } = await open({ gates: { beforeMember: ['a'] } });
     fleet.rollOut('cluster');
     await fleet.until(() => fleet.audited(cluster).includes('begin'));
@@ -114,7 +114,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
-  test('transfer no leadership', async () => {
+  test('a rollout does not transfer leadership while a gate has no answer', async () => {
     const { fleet, says } = await open({ gates: { beforeMember: ['a'] } });
     fleet.rollOut('cluster');
     await fleet.after('c1/n2 stop');
@@ -124,7 +124,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
   });
 
   test.for([{ skipBlockedAfterSeconds: 600 }, { deadlineSeconds: 600 }])(
-    'let %o skip an untouched cluster',
+    'with %o, a rollout gives up an untouched cluster whose gate keeps failing',
     async (setting) => {
       const { fleet, says } = await open({ gates: { beforeMember: ['a'] }, ...setting });
       says['a'] = 'fail';
@@ -132,7 +132,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     },
   );
 
-  test('are not asked during a freeze', async () => {
+  test('a rollout asks no gate during a freeze', async () => {
     const { Freezing } = await import('../rollout/freezing.ts');
     const { fleet, asked } = await open({ gates: { beforeCluster: ['a'] } });
     new Freezing(fleet.world, fleet.control).create();
@@ -140,7 +140,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect(asked).toEqual([]);
   });
 
-  test('hold back a requested finalize, which can still be rolled back', async () => {
+  test('a failing gate delays a requested finalize, and the rollout can still be rolled back', async () => {
     const { fleet, says } = await open({ gates: { beforeFinalize: ['a'] }, finalize: 'manual' });
     says['a'] = 'fail';
     await fleet.waits(fleet.rollOut('cluster'), 'finalize');
@@ -150,7 +150,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect([await fleet.ends(cluster), fleet.did('finalize')]).toEqual(['rolled-back', []]);
   });
 
-  test('are asked for one member too, because only its rollout takes that finalize', async () => {
+  test('a gate also delays the finalize of a single member, which must be requested through its rollout', async () => {
     const { fleet, says } = await open({ gates: { beforeFinalize: ['a'] }, finalize: 'manual' });
     says['a'] = 'fail';
     await fleet.waits(fleet.rollOut('cluster'), 'finalize');
@@ -164,7 +164,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
     expect([await fleet.ends(member), fleet.did('finalize')]).toEqual(['finalized', ['c1/n1']]);
   });
 
-  test('that are not defined fail the preflight and the plan', async () => {
+  test('an undefined gate fails the plan and the preflight, until an operator passes it', async () => {
     const { fleet } = await open({ gates: { beforeFinalize: ['typo'] } });
     const problem = 'the control plane’s configuration lacks it';
     expect(JSON.stringify(await fleet.ask('planCluster', fleet.rollouts[0]))).toContain(problem);
@@ -190,13 +190,13 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
     return opened;
   }
 
-  test('is asked once for each interval, and adds no time while it passes', async () => {
+  test('a soak gate that passes is asked once for each interval, and does not lengthen the soak', async () => {
     const { asked, minutesToEnd } = await soak();
     expect(await minutesToEnd(run)).toBeLessThanOrEqual(6);
     expect(asked.length).toBeLessThanOrEqual(15);
   });
 
-  test('rolls back after three fails in a row, but not after two', async () => {
+  test('a soak gate rolls the run back after three failures in a row, but not after two', async () => {
     const { fleet, says, shown } = await soak();
     for (const [answer, minutes] of [
       ['fail', 2],
@@ -214,7 +214,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
     });
   });
 
-  test('without an answer rolls nothing back, and its time does not count', async () => {
+  test('while a soak gate has no answer, nothing is rolled back, and the time does not count towards the soak', async () => {
     const { fleet, says, minutesToEnd } = await soak();
     says['a'] = 'unknown';
     await fleet.pass(longMs);
@@ -224,7 +224,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
     expect(await minutesToEnd(run)).toBeOneOf([6, 7]);
   });
 
-  test('counts no time while the store worker is down', async () => {
+  test('a soak with a gate does not count the time in which the store worker is down', async () => {
     const { fleet, minutesToEnd } = await soak();
     fleet.control.storeDownUntilMs = fleet.world.nowMs + longMs;
     await fleet.pass(longMs);
@@ -232,7 +232,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
   });
 
   test.for(['continue-as-new', 'handover', 'resume'])(
-    'keeps its answers and its time through a %s',
+    'a soak keeps its gate’s answers and its elapsed time through a %s',
     async (how) => {
       const { fleet, says, shown, migrate, minutesToEnd } = await soak();
       says['a'] = 'unknown';
@@ -254,7 +254,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
 });
 
 describe('a gate of a fleet’s soak [ROLL-10]', () => {
-  test('that fails counts its cluster as failed, so that no other begins', async () => {
+  test('a cluster that its soak gate rolls back counts as failed, so the fleet begins no other cluster', async () => {
     const { fleet, says } = await open({ ...soaking, clusters: 2 });
     await fleet.waits(fleet.rollOut('fleet'), 'soak');
     says['a'] = 'fail';
@@ -266,7 +266,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     ]);
   });
 
-  test('rolls back while the next member waits for a gate', async () => {
+  test('a failing soak gate rolls the cluster back even while the next member waits for a gate', async () => {
     const gates = { beforeMember: ['a'], soak: ['a'] };
     const { fleet, says } = await open({ gates, approval: 'per-wave', soakSeconds: 15 });
     fleet.rollOut('fleet');
@@ -279,7 +279,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     expect(fleet.control.reports.get(cluster)?.reason).toContain('failed 3 times in the soak');
   });
 
-  test('holds back a finalize of the policy that was waiting for its own gate', async () => {
+  test('an automatic finalize whose own gate passes at last still waits if the soak gate has no answer by then', async () => {
     const { fleet, says } = await open({ gates: { soak: ['a'], beforeFinalize: ['b'] } });
     says['b'] = 'fail';
     await fleet.waits(fleet.rollOut('cluster'), 'gate');
@@ -292,7 +292,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     expect(await fleet.ends(cluster)).toBe('rolled-back');
   });
 
-  test('has no effect on a requested finalize', async () => {
+  test('an operator’s finalize does not wait for a soak gate that has no answer', async () => {
     const { fleet, says } = await open(soaking);
     says['a'] = 'unknown';
     await fleet.waits(fleet.rollOut('cluster'), 'gate');
@@ -300,7 +300,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
-  test('writes to the store only when its answer changes, or a twentieth has passed', async () => {
+  test('a long soak does not write to the store while its gate’s answer stays the same', async () => {
     const { fleet } = await open({ ...soaking, soakSeconds: 7 * 86_400 });
     await fleet.waits(fleet.rollOut('cluster'), 'soak');
     await fleet.pass(5 * minuteMs);
@@ -315,7 +315,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
 describe('a person’s pass of a gate [ROLL-10]', () => {
   const gates = { beforeMember: ['a', 'b'], soak: ['a'], beforeFinalize: ['a'] };
 
-  test('counts for that gate at every moment, is audited, and outlasts the workflow', async () => {
+  test('an operator’s pass of a gate applies whenever that gate is asked, is audited, and survives a resume', async () => {
     const { fleet, says } = await open({ gates });
     Object.assign(says, { a: 'fail', b: 'fail' });
     await fleet.waits(fleet.rollOut('cluster'), 'gate');
@@ -329,7 +329,7 @@ describe('a person’s pass of a gate [ROLL-10]', () => {
     expect(fleet.audited(cluster)).toContain('pass-gate');
   });
 
-  test('in a fleet reaches the clusters that wait, and those that begin later', async () => {
+  test('an operator’s pass of a fleet’s gate applies to waiting clusters and to those that begin later', async () => {
     const { fleet, says } = await open({ gates, clusters: 2 });
     says['a'] = 'unknown';
     const run = fleet.rollOut('fleet');
@@ -339,7 +339,7 @@ describe('a person’s pass of a gate [ROLL-10]', () => {
     expect(fleet.control.reports.get('cluster/c2')).toMatchObject({ passedGates: [{ by: 'ann' }] });
   });
 
-  test('lets the soak of a single migration end', async () => {
+  test('an operator’s pass of an unanswered soak gate lets a single migration finish', async () => {
     const { fleet, says, migrate } = await open();
     says['a'] = 'unknown';
     migrate({ soak: ['a'] });
@@ -350,7 +350,7 @@ describe('a person’s pass of a gate [ROLL-10]', () => {
 });
 
 describe('a single migration [ROLL-10]', () => {
-  test('waits for its gates without the group’s lock, before its stop and its finalize', async () => {
+  test('a single migration waits for its gates before the stop, without holding the group’s lock, and again before finalize', async () => {
     const { fleet, says, migrate } = await open();
     Object.assign(says, { a: 'fail', b: 'unknown' });
     migrate({ beforeMember: ['a'], beforeFinalize: ['b'] });

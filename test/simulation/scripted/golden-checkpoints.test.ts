@@ -12,7 +12,7 @@ const golden = JSON.parse(readFileSync('test/golden/checkpoints-1.json', 'utf8')
   Checkpoint
 >;
 
-test('a checkpoint of version 1 opens whole, for each kind of workflow [OPS-24]', () => {
+test('a stored checkpoint of version 1 parses without loss, for each kind of workflow [OPS-24]', () => {
   const all = Object.values(golden);
   expect(all.map((one) => checkpointSchema.parse(one))).toEqual(all);
   expect(new Set(all.map(({ kind }) => kind))).toEqual(
@@ -20,7 +20,7 @@ test('a checkpoint of version 1 opens whole, for each kind of workflow [OPS-24]'
   );
 });
 
-test('a fleet continues from its checkpoints of version 1 [OPS-24]', async () => {
+test('a paused fleet continues from stored checkpoints of version 1, and can be finalized [OPS-24]', async () => {
   const fleet = await openFleet();
   const run = fleet.rollOut('fleet');
   await fleet.waits(run, 'finalize');

@@ -15,7 +15,7 @@ describe.each([
   ['in its first workflow', false],
   ['after a continue-as-new', true],
 ])('a run that is handed over %s [OPS-24]', (_when, isContinued) => {
-  /** The store is down meanwhile, so only the histories have the runs. */
+  /** Hands the runs over while the store is down, so that only their histories have them. */
   async function upgrade(fleet: ScriptedFleet, downMs = minuteMs): Promise<void> {
     const { server, control } = fleet;
     for (const id of isContinued ? server.runningIds() : []) server.suggestContinueAsNew(id);
@@ -25,7 +25,7 @@ describe.each([
     await fleet.pass(downMs + 4 * minuteMs);
   }
 
-  test('keeps a migration’s pause, throttle and finalize, which its machine lacks', async () => {
+  test('a handover keeps a migration’s pause, throttle and finalize request that have not reached its machine', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
     fleet.break('agent m1');
@@ -44,7 +44,7 @@ describe.each([
     });
   });
 
-  test('keeps the time of a soak up to its last probe', async () => {
+  test('a handover keeps a soak’s elapsed time up to the last probe', async () => {
     const fleet = await openFleet();
     const policy = { ...day, probeEverySeconds: 600 };
     await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
@@ -55,7 +55,7 @@ describe.each([
     expect(endOf() - beforeMs).toBeLessThan(10 * minuteMs);
   });
 
-  test('retries no failed step, and begins no other member', async () => {
+  test('after a handover, a failed rollout neither retries the failed step nor begins another member', async () => {
     const fleet = await openFleet();
     fleet.break('stop c1/n1');
     const run = fleet.rollOut('cluster', { onFailure: 'hold' });
@@ -70,7 +70,7 @@ describe.each([
     ['resume', {}, 'finalized'],
     ['rollback', {}, 'rolled-back'],
     ['skip', { member: 'n2' }, 'partly'],
-  ] as const)('takes a %s after a failure that has left no record', async ([name, more, end]) => {
+  ] as const)('a failed rollout accepts a %s after a handover', async ([name, more, end]) => {
     const fleet = await openFleet({ finalize: 'per-cluster' });
     fleet.server.onStart = ({ workflowId }) => {
       if (workflowId === 'replica/c1/n2') fleet.break('disk c1/n2');
@@ -85,7 +85,7 @@ describe.each([
     expect(await fleet.ends(run)).toBe(end);
   });
 
-  test('keeps a fleet’s emergency stop, and continues after its resume', async () => {
+  test('a handover keeps a fleet’s emergency stop, and the fleet continues once the stop is lifted', async () => {
     const fleet = await openFleet({ clusters: 2 });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n1 probe');
@@ -102,7 +102,7 @@ describe.each([
     expect(fleet.did('swap')).toHaveLength(6);
   });
 
-  test('names a cluster’s pause in each notification, also before the store answers', async () => {
+  test('after a handover, a paused cluster’s notifications name its pause, even before the store answers', async () => {
     const fleet = await openFleet();
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 fence');
@@ -114,7 +114,7 @@ describe.each([
     expect(new Set(advice)).toEqual(new Set([`--lift ${hold?.id}`]));
   });
 
-  test('carries out a cluster’s rollback to its end', async () => {
+  test('a cluster’s rollback that is interrupted by a handover still finishes', async () => {
     const fleet = await openFleet();
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -130,7 +130,7 @@ describe('the checkpoint of a handover [OPS-24]', () => {
   test.each([
     ['an unhandled order', 'signal', 'memberOrder', order],
     ['an update whose mark is missing', 'update', 'abandon', order],
-  ] as const)('has %s, which the next workflow carries out', async (_what, kind, name, given) => {
+  ] as const)('a handed-over run carries out %s', async (_what, kind, name, given) => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
     const run = fleet.server.runOf(member);
@@ -141,7 +141,7 @@ describe('the checkpoint of a handover [OPS-24]', () => {
     expect(await fleet.ends(member)).toBe('abandoned');
   });
 
-  test('repeats no request that has taken effect, and no permission', async () => {
+  test('a handover repeats neither a request that has taken effect nor a permission to begin', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
     await fleet.request(member, 'pause');

@@ -48,7 +48,7 @@ test.for([
   [member, 'lost'],
   [member, 'terminated'],
 ] as const)(
-  'the pause of %s stays after the stop of a fleet that was %s is lifted',
+  'the pause of %s stays in force when a stopped fleet that was %s is continued and its stop is lifted',
   async ([paused, cause]) => {
     const { fleet, situation, followTwice } = await withNodeDown();
     await fleet.request(paused, 'pause', pause);
@@ -92,7 +92,7 @@ test('two people who continue a stopped fleet at once both learn that it stays s
 });
 
 test.for([run, cluster, member])(
-  'a lift of %s is refused while another hold stands',
+  'lifting the pause of %s is refused if the fleet has been stopped since',
   async (name) => {
     const { fleet, situation, send } = await withNodeDown();
     await fleet.request(name, 'pause', pause);
@@ -110,7 +110,7 @@ test.for([run, cluster, member])(
   },
 );
 
-test('no lift is accepted before the workflow has read its stop from the store', async () => {
+test('a resumed fleet refuses a lift until it has read its emergency stop from the store', async () => {
   const { fleet } = await withNodeDown();
   await fleet.request(run, 'stop', stop);
   fleet.server.terminate(run);
@@ -121,7 +121,7 @@ test('no lift is accepted before the workflow has read its stop from the store',
 });
 
 test.for(['stop', 'pause'])(
-  'a fleet that cannot read the store shows its new %s, and advises no lift',
+  'a restarted fleet that cannot read the store shows a new %s, but advises no command to lift it',
   async (hold) => {
     const { fleet, client } = await withNodeDown();
     fleet.server.terminate(run);
@@ -145,7 +145,7 @@ test.for(['stop', 'pause'])(
 );
 
 test.for(['stop', 'pause'])(
-  'a fleet names its %s before it has found its clusters',
+  'a resumed fleet shows its %s even before it has found its clusters again',
   async (request) => {
     const { fleet, client, send } = await withNodeDown();
     await fleet.request(run, request, stop);
@@ -176,7 +176,7 @@ test('a cluster’s pause is still stored after its fleet’s stop was lifted', 
 });
 
 test.for([cluster, member])(
-  'the abandon of %s comes first, also once Temporal is lost [AUTH-1]',
+  'the status reports an abandon of %s first, even after Temporal’s database is lost [AUTH-1]',
   async (name) => {
     const { fleet, situation } = await withNodeDown();
     await fleet.request(name, 'abandon', { by: 'eve', reason: 'wrong target' });
@@ -194,7 +194,7 @@ test.for([cluster, member])(
 );
 
 test.for(['a cluster was terminated twice', 'a member was abandoned'])(
-  'the printed command continues only that part if %s',
+  'if %s, the printed command continues only that part of the fleet',
   async (what) => {
     const { fleet, followTwice } = await withNodeDown();
     if (what.includes('member')) await fleet.request(member, 'abandon');
@@ -210,7 +210,7 @@ test.for(['a cluster was terminated twice', 'a member was abandoned'])(
   },
 );
 
-test('an interrupted run refuses a form that cannot continue it, and names the right one', async () => {
+test('an abandoned or interrupted run refuses the wrong form of resume, and names the right command', async () => {
   const { fleet, send } = await withNodeDown();
   await fleet.request(member, 'abandon', pause);
   await fleet.pass(minuteMs);
@@ -222,7 +222,7 @@ test('an interrupted run refuses a form that cannot continue it, and names the r
   await expect(lost.send(run, { lift: [] })).rejects.toThrow(/must be running.*--if-interrupted/);
 });
 
-test('a plain resume leaves the later pause of a failed cluster that waits for a slot', async () => {
+test('a failed cluster that is resumed and then paused while it waits for a slot stays paused when the slot is free', async () => {
   const fleet = await openFleet({
     clusters: 2,
     finalize: 'per-cluster',
@@ -250,7 +250,7 @@ test('a plain resume leaves the later pause of a failed cluster that waits for a
   await fleet.until(() => fleet.did('probe').includes('c1/n1'));
 });
 
-test('a paused cluster keeps a stopped node down, whatever resume its member gets', async () => {
+test('a paused cluster keeps its stopped node down, even if that member is resumed directly', async () => {
   const { fleet, situation } = await withNodeDown();
   await fleet.request(cluster, 'pause', pause);
   await fleet.pass(5_000);
@@ -267,7 +267,7 @@ test.for([
   ['a deadline, under a new workflow', { deadlineSeconds: 60 }, true],
   ['a window’s end', { windows: [{ from: '00:00', to: '00:01' }], atWindowEnd: 'restart' }, false],
 ] satisfies [string, Setting, boolean][])(
-  'the rollback at %s starts no node that an operator has paused',
+  'a rollback that is caused by %s does not start a node whose migration an operator has paused',
   async ([cause, policy, isLost]) => {
     const fleet = await openFleet(policy);
     fleet.rollOut('cluster');

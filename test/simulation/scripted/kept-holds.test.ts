@@ -1,4 +1,6 @@
-/** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
+/**
+ * A hold that no workflow accepts is stored, and has the effect that its answer states [OPS-20].
+ */
 import { describe, expect, test } from 'vitest';
 
 import { decisionOf } from '../../../core/decisions/decision.ts';
@@ -39,7 +41,7 @@ async function fleetAfter(step: string, setting: Setting = {}) {
 
 describe('while the control worker is down', () => {
   test.for([false, true])(
-    'a stop holds the next node, counts once, and stays lifted (late update: %s)',
+    'an emergency stop that is sent twice without a worker blocks the next node, counts once, and stays lifted (late update: %s)',
     async (isLate) => {
       const { fleet, holding, hold, authors, follow, stopWorker } = await fleetAfter('probe');
       holding.deliversLateUpdates = isLate;
@@ -61,7 +63,7 @@ describe('while the control worker is down', () => {
     },
   );
 
-  test('a fleet’s stop does not hold a rollback that is requested after it', async () => {
+  test('a fleet’s queued emergency stop does not block a cluster’s later rollback', async () => {
     const { fleet, hold, stopWorker } = await fleetAfter('probe', { soakSeconds: 3600 });
     // The cluster must get the stop from its fleet, before it finds it in the store.
     await fleet.waits(cluster, 'soak');
@@ -72,7 +74,7 @@ describe('while the control worker is down', () => {
     expect(await fleet.ends(cluster)).toBe('rolled-back');
   });
 
-  test('a resume that was accepted before does not lift it', async () => {
+  test('a pause that is queued without a worker is not lifted by a resume that was accepted earlier', async () => {
     const { fleet, hold, authors, stopWorker } = await fleetAfter('probe');
     await fleet.request(cluster, 'pause', { by: 'eve' });
     fleet.control.storeDownUntilMs = Infinity;
@@ -85,7 +87,7 @@ describe('while the control worker is down', () => {
     expect(await authors(cluster)).toEqual(['bob']);
   });
 
-  test('a member’s pause is not on its machine, and holds once a worker is back', async () => {
+  test('a member’s pause without a worker is reported as not on its machine, and takes effect once a worker is back', async () => {
     const { fleet, hold, authors, follow, stopWorker } = await fleetAfter('fence');
     stopWorker();
     expect(await hold(member, pause)).toBe('hold.not-on-machine');
@@ -97,7 +99,7 @@ describe('while the control worker is down', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('a stop holds up a rollback before its next node', async () => {
+  test('an emergency stop that is queued without a worker halts a rollback before its next node', async () => {
     const { fleet, hold, stopWorker } = await fleetAfter('probe', { finalize: 'manual' });
     await fleet.waits(cluster, 'finalize');
     await fleet.request(run, 'rollback');
@@ -109,14 +111,14 @@ describe('while the control worker is down', () => {
     expect(fleet.did('rollback-stop')).toHaveLength(1);
   });
 
-  test('the stop of a fleet whose members all soak names no machine', async () => {
+  test('without a worker, the stop of a fleet whose members all soak is queued with no warning about machines', async () => {
     const { fleet, hold, stopWorker } = await fleetAfter('probe', { finalize: 'manual' });
     await fleet.waits(cluster, 'finalize');
     stopWorker();
     expect(await hold(run, stop)).toBe('hold.kept');
   });
 
-  test('nothing is promised without the store', async () => {
+  test('without a worker and without the store, an emergency stop is not reported as queued', async () => {
     const { fleet, hold, stopWorker } = await fleetAfter('probe');
     stopWorker();
     fleet.control.storeDownUntilMs = Infinity;
@@ -127,7 +129,7 @@ describe('while the control worker is down', () => {
 });
 
 test.for([run, cluster, member])(
-  'the hold of %s while Temporal is down is taken afterwards',
+  'a pause of %s that is sent while Temporal is down takes effect afterwards',
   async (name) => {
     const { fleet, holding, hold, authors, follow, stopWorker } = await fleetAfter('fence');
     stopWorker();
@@ -151,7 +153,7 @@ describe.for(['terminated', 'lost'])('if a fleet with a node down was %s', (caus
   }
 
   test.for([run, cluster, member])(
-    'a pause of %s keeps the node down until it is lifted [AVAIL-6]',
+    'a pause of the interrupted %s keeps its stopped node down until the pause is lifted [AVAIL-6]',
     async (name) => {
       const { fleet, hold, authors, follow } = await interrupted();
       expect(await hold(name, pause)).toBe(name === member ? 'in effect' : 'hold.kept');
@@ -165,7 +167,7 @@ describe.for(['terminated', 'lost'])('if a fleet with a node down was %s', (caus
     },
   );
 
-  test('a pause that misses the machine says so, and the next workflow takes it', async () => {
+  test('a pause of an interrupted run reports that it has not reached the machine, and the next workflow obeys it', async () => {
     const { fleet, hold, authors, follow } = await interrupted();
     fleet.break('agent m1');
     expect(await hold(cluster, { ...pause, by: 'eve' })).toBe('hold.not-on-machine');
@@ -181,7 +183,7 @@ describe.for(['terminated', 'lost'])('if a fleet with a node down was %s', (caus
   });
 });
 
-test('a running member of a terminated cluster gets its cluster’s pause [AVAIL-6]', async () => {
+test('pausing a terminated cluster keeps its member’s node down, although the member’s workflow still runs [AVAIL-6]', async () => {
   const { fleet, hold, follow } = await fleetAfter('fence');
   for (const name of [run, cluster]) fleet.server.terminate(name);
   expect(await hold(cluster, pause)).toBe('hold.kept');
@@ -193,7 +195,7 @@ test('a running member of a terminated cluster gets its cluster’s pause [AVAIL
 });
 
 test.for([run, cluster, member])(
-  'a hold of %s is not in effect while the stopped node’s agent is cut off [AVAIL-6]',
+  'a hold of %s is not reported as in effect while the stopped node’s agent is unreachable [AVAIL-6]',
   async (name) => {
     const { fleet, hold } = await fleetAfter('fence');
     fleet.break('agent m1');
@@ -204,7 +206,7 @@ test.for([run, cluster, member])(
   },
 );
 
-test('a member’s own pause holds its retry, and one resume lifts it', async () => {
+test('a paused member stays paused after its workflow is terminated, and one resume lifts the pause', async () => {
   const { fleet, authors, follow } = await fleetAfter('fence');
   await fleet.request(member, 'pause', pause);
   await fleet.pass(5_000);
@@ -228,7 +230,7 @@ test.for([run, cluster])('a rollback of %s waits for a member’s own pause', as
 });
 
 test.for([false, true])(
-  'a fleet’s rollback waits for a pause that comes before the cluster’s turn (lost fleet: %s)',
+  'a fleet’s rollback waits at a cluster that was paused before its turn (lost fleet: %s)',
   async (isLost) => {
     const { fleet, authors, follow } = await fleetAfter('probe', {
       clusters: 2,
@@ -252,7 +254,7 @@ test.for([false, true])(
   },
 );
 
-test('a fleet’s rollback does not lift a pause that overtakes its orders', async () => {
+test('a fleet’s rollback does not lift a cluster’s pause that arrives before the rollback order', async () => {
   const { fleet, authors, follow } = await fleetAfter('probe');
   fleet.server.latencyMs = () => 5_000;
   await fleet.request(run, 'rollback');
@@ -275,7 +277,7 @@ test('a fleet’s rollback waits for a cluster’s earlier pause', async () => {
   expect(await fleet.ends(run)).toBe('rolled-back');
 });
 
-test('a cluster’s new workflow sends the pause that its member has not got', async () => {
+test('a resumed cluster passes a queued pause on to its running member', async () => {
   const { fleet } = await fleetAfter('stop');
   fleet.server.terminate(run);
   fleet.server.terminate(cluster);
@@ -287,7 +289,7 @@ test('a cluster’s new workflow sends the pause that its member has not got', a
 });
 
 test.for([false, true])(
-  'a resume that finds its member terminated reaches the next workflow (own pause: %s) [AVAIL-5]',
+  'a cluster’s resume restarts a terminated member’s node, unless the member has its own pause (own pause: %s) [AVAIL-5]',
   async (hasOwnPause) => {
     const { fleet, authors } = await fleetAfter('fence');
     await fleet.request(cluster, 'pause');
@@ -307,7 +309,7 @@ test.for([false, true])(
   },
 );
 
-test('a fleet’s resume leaves a pause that has overtaken its order', async () => {
+test('a fleet’s resume does not lift a cluster’s pause that arrives before the resume order', async () => {
   const { fleet, authors } = await fleetAfter('probe', { soakSeconds: 3600 });
   await fleet.request(run, 'pause');
   await fleet.waits(cluster, 'paused');
@@ -332,7 +334,7 @@ test('an operator can continue one cluster of a terminated fleet by naming its s
   expect(await fleet.ends(cluster)).toBe('finalized');
 });
 
-test('a silent store delays no restart of a node that is down [AVAIL-6]', async () => {
+test('a rollback restarts a stopped node even while the store is down [AVAIL-6]', async () => {
   const { fleet } = await fleetAfter('fence');
   fleet.control.storeDownUntilMs = Infinity;
   fleet.server.terminate(member);
@@ -342,7 +344,7 @@ test('a silent store delays no restart of a node that is down [AVAIL-6]', async 
   expect(fleet.node('c1/n1').isStopped).toBe(false);
 });
 
-test('a single migration keeps its throttle, and its pause ends with one lift', async () => {
+test('a restarted single migration keeps its throttle and a queued pause, and the pause stays lifted after one resume', async () => {
   const fleet = await openFleet();
   const client = new Resuming(fleet.server, fleet.control);
   fleet.migrate('c1/n1', { finalize: 'auto' });
@@ -367,7 +369,7 @@ test('a single migration keeps its throttle, and its pause ends with one lift', 
 
 describe('advice [OPS-18]', () => {
   test.for([member, cluster])(
-    'the command of a failure’s notification leaves a later pause of %s',
+    'the resume command in a failure’s notification does not lift a later pause of %s',
     async (name) => {
       const { fleet, client, authors } = await fleetAfter('fence', { onFailure: 'hold' });
       fleet.break('start c1/n1');
@@ -382,7 +384,7 @@ describe('advice [OPS-18]', () => {
     },
   );
 
-  test('a member of a terminated rollout names the interruption, the rescue and the resume', async () => {
+  test('the notification of a member whose rollout was terminated names the interruption, the automatic restart and the resume command', async () => {
     const { fleet, client } = await fleetAfter('fence');
     for (const name of [run, cluster]) fleet.server.terminate(name);
     await fleet.until(() => fleet.notified.includes(`${member} waiting`));

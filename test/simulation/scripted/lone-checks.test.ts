@@ -19,7 +19,7 @@ const { cluster, edit, names, nowMs, raft, view } = await import('../../workflow
 const compaction = { target: null, compact: true, minReclaimable: '50%' };
 const refused = { check: 'space', ok: false, measured: 'none', remedy: 'free some' };
 
-/** By machine, how its preflight differs from one that passes. */
+/** Sets how each machine's preflight differs from one that passes. */
 function measures(rollout: LoneRollout, more: (host: string) => object | false): void {
   const usual = { findings: [], entries: 1, bytes: 1, mode: 'stopped' };
   rollout.answers['preflight'] = (_, host) => ({ ...usual, ...more(host) });
@@ -38,7 +38,7 @@ describe('a plan', () => {
   };
 
   test.each([[['n3']], [[]]])(
-    'lists only the members that are worth compacting: %j',
+    'a compaction’s plan orders only the members with enough space to reclaim: %j',
     async (worth) => {
       const rollout = openRollout();
       reclaims(rollout, worth);
@@ -56,7 +56,7 @@ describe('a plan', () => {
   test.each([
     ['stopped', ['the group has two voters, and accepts no writes while a voter is stopped']],
     ['live', []],
-  ])('warns a group of two of a %s migration: %j [AVAIL-1]', async (mode, reasons) => {
+  ])('a plan for two voters in %s mode has the warnings %j [AVAIL-1]', async (mode, reasons) => {
     const rollout = openRollout();
     measures(rollout, () => ({ mode }));
     for (const name of names) {
@@ -71,7 +71,7 @@ describe('a plan', () => {
     [2, undefined],
     [3, { stopLeader: false }],
   ])(
-    'with smallGroup and %d members checks the leadership transfer as %j',
+    'with smallGroup and %d members, a plan asks the preflight to check the leadership transfer with %j',
     async (size, transfer) => {
       const rollout = openRollout();
       await plan(rollout, { smallGroup: true }, size);
@@ -79,11 +79,11 @@ describe('a plan', () => {
     },
   );
 
-  test('does not take a threshold of 0 for a forgotten percent sign', () => {
+  test('a plan does not warn of a forgotten percent sign if minReclaimable is 0', () => {
     expect(policyWarnings(rolloutOf(cluster({ ...compaction, minReclaimable: 0 })))).toEqual([]);
   });
 
-  test('of a small group knows which member has no adapter', async () => {
+  test('the check of a small group records which member has no adapter', async () => {
     const rollout = openRollout();
     rollout.seen['n2'] = { raft: null, hasAdapter: false };
     const group = await rollout.inside(() => checkGroup(rolloutOf(cluster({ smallGroup: true }))));
@@ -96,7 +96,7 @@ describe('a plan', () => {
 });
 
 describe('a preflight [ROLL-2]', () => {
-  test('waits for a storage host that is down, and does not ask it about the second step', async () => {
+  test('a two-stage preflight waits for a storage host that is down, and skips that machine’s second check', async () => {
     const rollout = openRollout();
     const state = cluster({ shape: 'staged' });
     measures(
@@ -119,7 +119,7 @@ describe('a preflight [ROLL-2]', () => {
   test.each([
     [false, 'waiting'],
     [true, 'failed'],
-  ])('that is refused may skip only an untouched cluster (%s) [ROLL-7]', async (isTouched, is) => {
+  ])('only an untouched cluster is skipped if refused (%s) [ROLL-7]', async (isTouched, is) => {
     const rollout = openRollout();
     const state = cluster({ skipBlockedAfterSeconds: 60 });
     edit(state.earlyEnd).isTouched = isTouched;
@@ -128,7 +128,7 @@ describe('a preflight [ROLL-2]', () => {
     expect(state.stages.preflight.is).toBe(is);
   });
 
-  test('spares a member with little to reclaim, unless its migration was requested', async () => {
+  test('a compaction’s preflight skips a member with little to reclaim, unless its migration was already requested', async () => {
     const rollout = openRollout();
     const state = cluster(compaction, (one) => (edit(memberOf(one, 'n3')).migrationId = 'r-s1'));
     reclaims(rollout, ['n1']);
@@ -153,7 +153,7 @@ describe('a blocked rollout [ROLL-7]', () => {
       (rollout, touch) => (rollout.answers['wasTouched'] = touch),
       undefined,
     ],
-  ])('%s', async (_what, scene, reason) => {
+  ])('a blocked rollout that is due to be skipped %s', async (_what, scene, reason) => {
     const rollout = openRollout();
     const state = cluster();
     scene(rollout, () => void (edit(state.earlyEnd).isTouched = true));
@@ -165,7 +165,7 @@ describe('a blocked rollout [ROLL-7]', () => {
   test.each([
     [300, ['ended']],
     [400, ['waiting', 'ended']],
-  ])('that is skipped after %d s is notified as %j [OPS-18]', async (seconds, kinds) => {
+  ])('a rollout that is skipped after %d s notifies %j [OPS-18]', async (seconds, kinds) => {
     const rollout = openRollout();
     rollout.silent.add('n3');
     await rollout.start(
@@ -192,7 +192,7 @@ describe('the search for earlier migrations', () => {
     [3, 'asked'],
     [4, 'heard'],
   ])(
-    'asks a workflow that never reports %d times, and then marks it as %s',
+    'a rollout that has asked a silent member’s workflow %d times marks it as %s',
     async (times, contact) => {
       const rollout = openRollout();
       rollout.running.add('replica/kv/n2');
@@ -200,7 +200,7 @@ describe('the search for earlier migrations', () => {
     },
   );
 
-  test('keeps a newer migration than the one that the record has ended', async () => {
+  test('a rollout keeps a member’s newer migration if the record shows only that an older one has ended', async () => {
     const rollout = openRollout();
     rollout.seen['n2'] = { binding: view('ended', { migrationId: null, lastEnded: 'r-s1' }) };
     const newer = { migrationId: 'r-s2', attempt: 2 };
@@ -213,14 +213,14 @@ describe('the search for earlier migrations', () => {
   test.each<[string, Setup]>([
     ['has not reported', () => {}],
     ['has reported early', reported],
-  ])('notes the record of a member that %s', async (_how, setup) => {
+  ])('a rollout notes the open migration of a member that %s', async (_how, setup) => {
     const rollout = openRollout();
     rollout.seen['n2'] = { binding: view('copy', { migrationId: 'r-s1' }) };
     expect((await find(rollout, setup)).record.namesMigration).toBe('yes');
   });
 });
 
-test.each([true, false])('members are rescued if the policy’s rescue is %s', async (rescues) => {
+test.each([true, false])('a rollout passes rescue: %s on to its members', async (rescues) => {
   const rollout = openRollout();
   await rollout.start(cluster({ rescue: rescues }).request);
   await rollout.pass(5_000);
@@ -249,8 +249,8 @@ describe('the notification of a failure [OPS-18]', () => {
     ['a preflight that has failed', besidePreflight('failed'), ofWait],
     ['a preflight that waits', besidePreflight('waiting'), ofWait],
     ['a repeated start', restarted(1), `${stopped}: why. Fix the cause, then run ${resume}.`],
-    ['what has failed after that', restarted(2), ofWait],
-  ])('names %s', async (_what, setup, text) => {
+    ['a failure after a repeated start', restarted(2), ofWait],
+  ])('a rollout’s failure notification names %s', async (_what, setup, text) => {
     const rollout = openRollout();
     const state = cluster({}, setup);
     shows(state, 'failed');
@@ -258,7 +258,7 @@ describe('the notification of a failure [OPS-18]', () => {
     expect(rollout.notified).toEqual([text]);
   });
 
-  test('of a signed rollout relies only on signed answers [OPS-9]', async () => {
+  test('a signed rollout’s failure notification ignores an agent’s unsigned answer [OPS-9]', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => [shows(one, 'failed'), (edit(one).signed = {})]);
     rollout.seen['n2'] = { raft: null, problem: 'a forged cause' };
@@ -272,7 +272,7 @@ describe('the notification of a failure [OPS-18]', () => {
     [null, 'resume'],
     ['discard', ''],
   ] as const)(
-    'stays while a restarted rollback reads its record (phase %s)',
+    'a rollout clears a notified failure only once the restarted rollback has read its record (phase %s)',
     async (phase, remedy) => {
       const state = cluster({}, (one) => reports(one, 'n2', { phase }));
       edit(memberOf(state, 'n2').turn).is = 'back';
@@ -283,7 +283,7 @@ describe('the notification of a failure [OPS-18]', () => {
   );
 });
 
-test('a pause replaces a shown failure that is over, unless the leader is held', async () => {
+test('a paused rollout shows its pause in place of a failure that is over', async () => {
   const rollout = openRollout();
   await rollout.start(
     cluster({}, (one) => [shows(one, 'failed'), (one.decisions = [recordOf('paused')])]),

@@ -22,7 +22,7 @@ const failsInSoak = { phase: 'soak', waiting: waiting('failed') } as const;
 describe('a finalize [CUT-19]', () => {
   const all = ['n1 complete', 'n2 complete', 'n3 complete'];
 
-  /** @param answer runs on the machine of n1, when that is asked whether it would finalize */
+  /** @param answer runs on the machine of n1 when the rollout asks whether n1 can be finalized */
   async function finalize(
     setup: Setup,
     answer: (state: ClusterState, fail: (type: string) => never) => unknown = () => {},
@@ -44,11 +44,11 @@ describe('a finalize [CUT-19]', () => {
     ['a rollback', (state) => rollBack(state, 'n3', asked)],
     ['an abandon', (state) => (edit(state.controls).abandon = recordOf('abandoned'))],
     ['a failure', (state) => reports(state, 'n3', failsInSoak)],
-  ])('is withdrawn if %s arrives while the machines are asked', async (_what, arrives) => {
+  ])('a finalize is withdrawn if %s arrives during its checks', async (_what, arrives) => {
     expect(await finalize(() => {}, arrives)).toEqual({ orders: [], decided: 0 });
   });
 
-  test('is refused by a member that has failed in its soak, even with an unknown error', async () => {
+  test('no member is finalized if one that has failed in its soak objects, even with an unknown error', async () => {
     const result = await finalize(
       (state) => reports(state, 'n1', failsInSoak),
       (_, fail) => fail('TypeError'),
@@ -62,7 +62,7 @@ describe('a finalize [CUT-19]', () => {
     expect(result).toEqual({ orders: [], refusal, decided: 0 });
   });
 
-  test('does not ask a member whose migration was abandoned', async () => {
+  test('a cluster’s finalize skips a member whose migration was abandoned', async () => {
     const result = await finalize(
       (state) => reports(state, 'n1', { phase: 'soak', outcome: 'abandoned' }),
       (_, fail) => fail('TypeError'),
@@ -70,7 +70,7 @@ describe('a finalize [CUT-19]', () => {
     expect(result).toEqual({ orders: all.slice(1), decided: 2 });
   });
 
-  test('does not reach a member that is given up meanwhile [ROLL-9]', async () => {
+  test('a cluster’s finalize skips a member that is given up during the checks [ROLL-9]', async () => {
     const { orders } = await finalize(
       () => {},
       (state) => (edit(memberOf(state, 'n1').removal).givenUpAsGone = asked),
@@ -83,7 +83,7 @@ describe('a finalize [CUT-19]', () => {
     [{ by: 'ada', isAutomatic: true }, []],
     [{ by: fleetId }, []],
   ] as const)(
-    'allows an unhealthy node only if an operator has requested it: %j',
+    'a finalize allows unhealthy nodes only at an operator’s own request (requested with %j)',
     async (how, allowed) => {
       const { orders } = await finalize((state) => {
         inFleet(state);
@@ -115,7 +115,7 @@ test.each<[string, Setup, string[]]>([
     },
     ['n2 rollback'],
   ],
-])('the new run of a soaking member gets %s', async (_what, setup, orders) => {
+])('when a soaking member is restarted, it gets %s', async (_what, setup, orders) => {
   const rollout = openRollout();
   const state = cluster({}, (one) => (edit(reports(one, 'n2', soaks).contact).state = 'lost'));
   setup(state);
@@ -126,7 +126,7 @@ test.each<[string, Setup, string[]]>([
 test.each([
   ['by itself', null],
   ['to begin again', { ...asked, next: 'again', sentMs: 1 }],
-] as const)('a migration that rolls back %s while it is restarted ends again', async (_, back) => {
+] as const)('a rollback %s during a member’s restart is ordered again', async (_, back) => {
   const rollout = openRollout();
   const state = cluster({}, (one) => {
     edit(reports(one, 'n2', { phase: null }).contact).state = 'lost';
@@ -163,7 +163,7 @@ test('a migration with the rollout’s id and another input is foreign [OPS-17]'
 });
 
 describe('the order of a rollout’s actions', () => {
-  test('a member is ordered back before it is resumed', async () => {
+  test('a rollout sends a member the rollback order before the resume order', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2'));
     const action = { member: 'n2', back: { ...asked, next: 'out' } } as const;
@@ -171,7 +171,7 @@ describe('the order of a rollout’s actions', () => {
     expect(rollout.orders).toEqual(['n2 rollback', 'n2 resume']);
   });
 
-  test('after a permission to stop, the member’s record may name the migration', async () => {
+  test('once a rollout permits a member’s stop, it assumes that the member’s record may name the migration', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2', { phase: null }));
     await rollout.does(state, async (run) => {
@@ -183,7 +183,7 @@ describe('the order of a rollout’s actions', () => {
     expect(memberOf(state, 'n2').record.namesMigration).toBe('maybe');
   });
 
-  test('no second step begins after a rollback', async () => {
+  test('a two-stage rollout does not begin its second stage after a rollback', async () => {
     const state = cluster({ shape: 'staged' }, (one) => reports(one, 'n2', finalized));
     rollBack(state, null, asked);
     await openRollout().does(state, async (run) => clusterActions['begin-second-step'](run, {}));

@@ -43,20 +43,20 @@ describe('a refusal names its cause', () => {
   const { skip, rollback, amend: amendment } = clusterRequests;
   const back = { member: null, reason: '' };
 
-  test('for a skip of a finalized member, even if that has left', () => {
+  test('the skip of a finalized member is refused, even if that member has left the group', () => {
     expect(() => skip.check?.(inProgress(), { member: 'n1', departed: true })).toThrow(
       'Cannot skip n1 in cluster kv: the member must not be finalized, but n1 is finalized',
     );
   });
 
-  test('for a rollback with nothing to undo, unless the rollout is to end then', () => {
+  test('a cluster’s rollback is refused if no member has started, unless the request asks to end the rollout in that case', () => {
     expect(() => rollback.check?.(cluster(), back)).toThrow(
       'Cannot roll back cluster kv: a member must have started and not be finalized, but none is',
     );
     expect(() => rollback.check?.(cluster(), { ...back, endsIfNone: true })).not.toThrow();
   });
 
-  test('for a repeated rollback, unless it brings a signed order [OPS-9]', () => {
+  test('a repeated rollback of a member is refused, unless it brings a signed order [OPS-9]', () => {
     const state = inProgress();
     rollBack(state, 'n2', asked);
     const again = { ...back, member: 'n2' };
@@ -64,7 +64,7 @@ describe('a refusal names its cause', () => {
     expect(() => rollback.check?.(state, { ...again, signed: {} })).not.toThrow();
   });
 
-  test('for the removal of a member in progress, but not of a finalized one', () => {
+  test('removing a member from a rollout is refused while it migrates, but accepted once it is finalized', () => {
     expect(() => amendment.check?.(inProgress(), { members: [specOf('n3')] })).toThrow(
       'Cannot remove n2 from cluster kv: its migration must be finalized or rolled back, but it is moving',
     );
@@ -72,7 +72,7 @@ describe('a refusal names its cause', () => {
   });
 });
 
-test('a member that joins needs no approval if the policy has none', () => {
+test('a member that joins a rollout needs no approval if the policy requires none', () => {
   const state = inProgress();
   amend(state, ['n2', 'n4'].map(specOf));
   expect([stagesOf(state), state.controls.approvedBy]).toEqual(['moving pending', 'test']);
@@ -84,20 +84,20 @@ describe('a skip', () => {
     { member: 'n9' },
     { member: 'n9', departed: true },
     { member: 'n1', departed: true },
-  ])('that is outdated once its line is stored changes nothing: %j', (given) => {
+  ])('a skip that is outdated when it is applied changes nothing: %j', (given) => {
     const state = inProgress();
     clusterRequests.skip.apply(state, { ...operation, ...given });
     expect(state).toEqual(inProgress());
   });
 
-  test('releases a member that another migration owns, which a pause does not reach', () => {
+  test('a member that another migration owns can be skipped, and gets no order from the rollout’s pause', () => {
     const state = cluster({}, (one) => reports(one, 'n2', { migrationId: 'by-hand' }));
     clusterRequests.pause.apply(state, operation);
     clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
     expect([stagesOf(state), state.orders]).toEqual(['pending skipped pending', []]);
   });
 
-  test('ends a refused finalize', () => {
+  test('skipping a member clears the refusal of an earlier finalize', () => {
     const state = cluster({}, (one) => (edit(one.finalizing).refusal = refusal));
     clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
     expect(state.finalizing.refusal).toBeUndefined();
@@ -109,7 +109,7 @@ describe('a resume', () => {
     [{ lift: [] }, 'failed'],
     [{}, 'failed'],
   ])(
-    'with %j puts a failed member that an operator has paused into the stage %s [OPS-16]',
+    'a cluster’s resume with %j leaves a failed member that has its own pause in the stage %s [OPS-16]',
     (form, stage) => {
       const state = cluster({}, (one) => reports(one, 'n2', fails));
       const holds = [recordOf('paused', 'replica/kv/n2')];
@@ -122,14 +122,14 @@ describe('a resume', () => {
   test.each([
     ['soak', null],
     ['finalize', { by: 'ada', sentMs: 1 }],
-  ] as const)('withdraws a signed finalize only if that has not begun: %s', (phase, final) => {
+  ] as const)('a resume withdraws a signed finalize until it begins (%s)', (phase, final) => {
     const state = cluster({}, (one) => (edit(one).signed = {}));
     edit(reports(state, 'n2', { ...fails, phase }).ordered).final = { by: 'ada', sentMs: 1 };
     clusterRequests.resume.apply(state, operation);
     expect(memberOf(state, 'n2').ordered.final).toEqual(final);
   });
 
-  test('ends the shown failure', () => {
+  test('a resume clears the failure that a rollout shows', () => {
     const state = cluster({}, (one) => shows(one, 'failed'));
     clusterRequests.resume.apply(state, operation);
     expect(state.waiting).toBeNull();
@@ -140,7 +140,7 @@ describe('a resume', () => {
     ['is finalized', finalized, 'finalized'],
     ['has failed, and still runs', fails, 'failed'],
     ['has rolled back', { phase: 'ended', outcome: 'rolled-back' }, 'failed'],
-  ] as const)('of one member that %s restarts only a lost run', (_how, sent, stage) => {
+  ] as const)('resuming a member that %s restarts it only if lost', (_how, sent, stage) => {
     const state = cluster({}, (one) => reports(one, 'n2', sent));
     clusterRequests.continuePart.apply(state, { ...operation, part: 'n2' });
     expect(memberOf(state, 'n2').stage).toBe(stage);
@@ -156,7 +156,7 @@ describe('a cluster of a fleet', () => {
   test.each([
     ['ada', 'ada'],
     [fleetId, null],
-  ])('that was amended counts a queued approval by %s as that of %s', (by, approved) => {
+  ])('an amended cluster counts a queued approval by %s as given by %s', (by, approved) => {
     const state = cluster({ approval: 'per-wave' }, amended);
     clusterRequests.approve.apply(state, { ...operation, by });
     expect(state.controls.approvedBy).toBe(approved);
@@ -168,7 +168,7 @@ describe('a cluster of a fleet', () => {
     [{ order: 'resume', rolloutId: 'r' }, 'resume'],
     [{ order: 'abandon', reason: '', ifUnread: true }, ''],
     [{ order: 'abandon', reason: '' }, 'abandon'],
-  ] as const)('that was amended audits the order %j as "%s"', async (order, line) => {
+  ] as const)('an amended cluster audits its fleet’s order %j as "%s"', async (order, line) => {
     const rollout = openRollout();
     const state = cluster({}, amended);
     await rollout.does(state, ({ log }) => takeOrder(state, log, { ...operation, ...order }));
@@ -180,7 +180,7 @@ describe('a cluster of a fleet', () => {
   test.each([
     [hold.id, false],
     ['another', true],
-  ])('that has the lift of %s is held by the store’s late copy: %s [OPS-20]', async (id, held) => {
+  ])('after the lift of %s, a late stored pause holds a cluster: %s [OPS-20]', async (id, held) => {
     const rollout = openRollout();
     const state = cluster({}, inFleet);
     rollout.answers['recallRun'] = () => ({ decisions: [hold] });
@@ -195,7 +195,7 @@ describe('a cluster of a fleet', () => {
 
 describe('a rollout that has not read its configuration', () => {
   test.each([fleetId, null])(
-    'can only be abandoned, and reports that to its fleet (%s) or else notifies',
+    'a rollout that has not read its configuration refuses a pause, and reports an abandon to its fleet (%s) or by a notification',
     async (fleet) => {
       const rollout = openRollout();
       rollout.answers['readClusterRollout'] = () => new Promise(() => {});
@@ -218,7 +218,7 @@ describe('a rollout that has not read its configuration', () => {
     [null, 'r', 'start'],
     [recordOf('abandoned'), undefined, ''],
   ])(
-    'takes its id from the configuration, unless it was abandoned meanwhile: %j',
+    'a rollout takes its id from the configuration, unless it was abandoned while it read that (abandon: %j)',
     async (abandon, id, lines) => {
       const rollout = openRollout();
       const state = new states.ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
@@ -245,7 +245,7 @@ test('the query clusterStanding names no wait while the rollout checks its group
 });
 
 describe('the end of a rollout', () => {
-  test('follows the cancellation of its workflow, which changes no member', async () => {
+  test('cancelling a cluster’s workflow ends the rollout as abandoned, and neither finalizes nor rolls back a member', async () => {
     const rollout = openRollout();
     await rollout.start(cluster({}, allSoak));
     expect(rollout.run.query('clusterStanding')).toMatchObject({ waitsFor: 'finalize' });
@@ -263,7 +263,7 @@ describe('the end of a rollout', () => {
       (state) => (edit(state.controls).abandon = { ...recordOf('abandoned'), ...asked }),
     ],
     ['rolled-back', (state) => rollBack(state, null, asked)],
-  ])('as %s is changed by no request or cancellation while it is stored', async (outcome, ends) => {
+  ])('a late pause or cancel leaves the outcome %s', async (outcome, ends) => {
     const rollout = openRollout();
     rollout.silent.add('store');
     await rollout.start(cluster({}, ends));
@@ -277,13 +277,13 @@ describe('the end of a rollout', () => {
     expect(rollout.audited).toBe(outcome === 'abandoned' ? 'end' : 'start end');
   });
 
-  test('keeps the author of an abandon that a cancellation follows at once', async () => {
+  test('a cancellation just after an abandon keeps the abandon’s author', async () => {
     const state = cluster({}, (one) => (edit(one.controls).abandon = recordOf('abandoned')));
     await openRollout().does(state, ({ log }) => cancelCluster(state, log));
     expect(state.controls.abandon).toEqual(recordOf('abandoned'));
   });
 
-  test('waits for the answer to a request that is still being checked', async () => {
+  test('a cancelled rollout answers a request that is still being checked before it closes', async () => {
     const rollout = openRollout();
     await rollout.start(cluster({}, (one) => [allSoak(one), inFleet(one)]));
     rollout.silent.add('n1');
@@ -295,7 +295,7 @@ describe('the end of a rollout', () => {
     expect(rollout.run.closing).toMatchObject({ result: { outcome: 'abandoned' } });
   });
 
-  test('for another input waits until the store has forgotten that input [OPS-17]', async () => {
+  test('a start with a conflicting input fails only after the store has forgotten that input [OPS-17]', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
     edit(state.takeover).conflict = { of: 'record', difference: 'the policy differs' };

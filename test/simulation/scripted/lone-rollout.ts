@@ -1,7 +1,7 @@
 /**
  * One workflow of the cluster `kv` (test/workflows/situations.ts) on the simulator's clock, without
- * the workflows around it. The test says what its agents and its store answer, and reads what it
- * sends. It is for states that a whole fleet reaches only by a race, or after a long run.
+ * the workflows around it. A test sets what the agents and the store answer, and reads what the
+ * workflow sends. Use it for states that a whole fleet reaches only by a race, or after a long run.
  */
 import type { Decision, DecisionKind } from '../../../core/decisions/decision.ts';
 import { ApplicationFailure, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
@@ -43,14 +43,14 @@ export class LoneRollout implements ServerOfRun {
   readonly activities = new ActivityQueues(this.world);
   /** The machines whose agents are down, and `store`. */
   readonly silent = new Set<string>();
-  /** The workflows that run. Any other can be started, and takes no signal. */
+  /** The running workflows. Any other can be started, but accepts no signal. */
   readonly running = new Set(['fleet/f', 'group/kv']);
   /** By member, how its agent's answer differs from that of a healthy node without a record. */
   readonly seen: Record<string, object> = {};
   readonly calls: { readonly name: string; readonly host: string; readonly request: Fields }[] = [];
   readonly signals: (Message & { readonly to: string })[] = [];
   readonly starts: StartOptions[] = [];
-  /** By activity. Any other succeeds without a result. */
+  /** The answer of each activity. Any other activity succeeds without a result. */
   readonly answers: Record<string, Answer> = {
     ping: () => ({ agentId: 'a1' }),
     readMember: (_, host) => ({

@@ -1,4 +1,4 @@
-/** A request that was answered as done, and what a run has counted, outlive its workflow. */
+/** Confirmed requests and a run's counters survive the loss of its workflow. */
 import { describe, expect, test } from 'vitest';
 
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
@@ -22,7 +22,7 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
   test.each([
     ['with probes', 60, 20],
     ['without probes', null, 10],
-  ])('continues its soak %s with the time that it had', async (_how, probeEverySeconds, left) => {
+  ])('a resumed soak %s keeps its elapsed time', async (_how, probeEverySeconds, left) => {
     const fleet = await openFleet();
     const policy = { soakSeconds: 3_600, probeEverySeconds };
     await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
@@ -36,7 +36,7 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
     expect(minutes).toBeLessThan(left + 4);
   });
 
-  test('says why its soak begins anew if the store has lost its time', async () => {
+  test('a resumed migration reports that its soak begins anew if the store has lost the elapsed time', async () => {
     const fleet = await openFleet();
     const policy = { soakSeconds: 3_600, probeEverySeconds: 60 };
     await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
@@ -49,7 +49,7 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
     ['approveCutover', 'approval', 'c1/n1 swap'],
     ['complete', 'soak', 'c1/n1 finalize'],
     ['rollback', 'soak', 'c1/n1 probe-back'],
-  ])('carries out a request to %s that its machine has not had', async (name, wait, step) => {
+  ])('a resumed migration carries out an undelivered %s', async (name, wait, step) => {
     const fleet = await openFleet();
     const policy = { soakSeconds: 86_400, approval: wait === 'soak' ? 'none' : 'manual' } as const;
     await fleet.waits(fleet.migrate('c1/n1', policy), wait);
@@ -63,7 +63,7 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
     expect(fleet.steps).toContain(step);
   });
 
-  test('keeps a pause with its id, a throttle and an override while its agent is down', async () => {
+  test('a resumed migration keeps a pause, with its id, and a throttle that never reached its agent', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
     fleet.break('agent m1');
@@ -77,7 +77,7 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
     expect(fleet.status(member)).toMatchObject({ bytesPerSecond: 5_000 });
   });
 
-  test('does not repeat a rollback that was cancelled', async () => {
+  test('a resumed migration does not repeat a rollback that was cancelled', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
     fleet.node('c1/n2').downUntilMs = Infinity;
@@ -107,7 +107,7 @@ test.each(['migration', 'cluster', 'fleet'] as const)(
 );
 
 describe.each(['cluster', 'fleet'] as const)('a %s whose workflows were lost [OPS-16]', (scope) => {
-  test('carries out the finalize that it has just accepted', async () => {
+  test('a rollout that is lost just after it has accepted a finalize carries it out when it is resumed', async () => {
     const fleet = await openFleet({ soakSeconds: 86_400 });
     const run = fleet.rollOut(scope);
     await fleet.waits(run, 'soak');
@@ -118,7 +118,7 @@ describe.each(['cluster', 'fleet'] as const)('a %s whose workflows were lost [OP
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('keeps the id of its pause, so that the printed command lifts it', async () => {
+  test('a pause keeps its id when a lost rollout is resumed, so the command that was printed before still lifts it', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut(scope);
     await fleet.after('c1/n1 probe');
@@ -131,7 +131,7 @@ describe.each(['cluster', 'fleet'] as const)('a %s whose workflows were lost [OP
     await fleet.waits(run, 'finalize');
   });
 
-  test('leaves a member that an operator has rolled back to that operator', async () => {
+  test('a resumed rollout does not migrate a member that an operator has rolled back, until a resume lifts that rollback', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut(scope);
     await fleet.waits(run, 'finalize');
@@ -150,7 +150,7 @@ describe.each(['cluster', 'fleet'] as const)('a %s whose workflows were lost [OP
 });
 
 describe('a cluster whose workflows were lost [OPS-16]', () => {
-  test('keeps the sizes and downtimes of its finished members', async () => {
+  test('a resumed rollout keeps the sizes and downtimes of its members', async () => {
     const fleet = await openFleet();
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -169,7 +169,7 @@ describe('a cluster whose workflows were lost [OPS-16]', () => {
     expect(figures()).toEqual(before);
   });
 
-  test('reports the figures and the proof of a member that had finished before [OPS-27]', async () => {
+  test('a resumed rollout’s report has the downtime and the proof of a member that had finished before the loss [OPS-27]', async () => {
     const fleet = await openFleet();
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -186,7 +186,7 @@ describe('a cluster whose workflows were lost [OPS-16]', () => {
     expect(fleet.server.runOf(run)?.closing).toMatchObject({ result: { totals: report?.totals } });
   });
 
-  test('rolls no soaking member back after its deadline, and keeps their order', async () => {
+  test('a rollout that is resumed after its deadline keeps its soaking members, and remembers their order for a rollback', async () => {
     const fleet = await openFleet({ deadlineSeconds: 3_600, order: ['n2', 'n1'] });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -203,7 +203,7 @@ describe('a cluster whose workflows were lost [OPS-16]', () => {
 describe('a fleet', () => {
   const waves = [{ clusters: 1 }, { clusters: '100%' }];
 
-  test('keeps the approval of a wave that has not begun, and its downtime [OPS-16]', async () => {
+  test('a resumed fleet keeps its downtime so far, and the approval of a wave that has not begun [OPS-16]', async () => {
     const given = { clusters: 2, approval: 'per-wave', finalize: 'per-cluster', waves } as const;
     const fleet = await openFleet(given);
     const run = fleet.rollOut('fleet');
@@ -223,7 +223,7 @@ describe('a fleet', () => {
   test.each([
     ['cluster/c1', 'c1', 'fleet/prod'],
     [member, 'n1', 'cluster/c1'],
-  ])('continues %s as soon as it is told of its termination [OPS-16]', async (id, part, parent) => {
+  ])('the terminated %s restarts once its parent is told [OPS-16]', async (id, part, parent) => {
     const fleet = await openFleet({ shape: 'binary', soakSeconds: 86_400 });
     const run = fleet.rollOut('fleet');
     await fleet.waits(run, 'soak');
@@ -243,7 +243,7 @@ describe('a fleet', () => {
   });
 
   test.each([false, true])(
-    'leaves a cluster that a person has rolled back, until a resume names it (lost: %s) [OPS-25]',
+    'a fleet migrates a cluster that an operator has rolled back again only after a resume that names it (lost: %s) [OPS-25]',
     async (isLost) => {
       const fleet = await openFleet({ shape: 'binary' });
       const run = fleet.rollOut('fleet');
@@ -271,7 +271,7 @@ describe('a fleet', () => {
     ['cluster/c1', 'fleet/prod'],
     [member, 'cluster/c1'],
   ])(
-    'leaves the abandoned %s to a resume that names the abandon [OPS-16]',
+    'a plain resume of its parent does not continue the abandoned %s, but a resume that names the abandon does [OPS-16]',
     async (part, parent) => {
       const fleet = await openFleet({ shape: 'binary' });
       await fleet.waits(fleet.rollOut('fleet'), 'finalize');
@@ -287,7 +287,7 @@ describe('a fleet', () => {
   );
 
   test.each([3, 100])(
-    'migrates that cluster again, although its workflow was still closing for %d s [OPS-25]',
+    'a resume migrates a rolled-back cluster again, even if its old workflow takes %d s to close [OPS-25]',
     async (seconds) => {
       const fleet = await openFleet({ shape: 'binary' });
       const run = fleet.rollOut('fleet');
@@ -309,7 +309,7 @@ describe('a fleet', () => {
     },
   );
 
-  test('ends as rolled back once that cluster is skipped [OPS-25]', async () => {
+  test('a fleet ends as rolled back once its only cluster is rolled back and skipped [OPS-25]', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('fleet');
     await fleet.waits(run, 'finalize');

@@ -1,4 +1,4 @@
-/** What a group's lock and the read-only workflows make of a machine's answers. */
+/** How a group's lock and the read-only workflows interpret a machine's answers. */
 import { ApplicationFailure } from '@temporalio/common';
 import { describe, expect, test } from 'vitest';
 
@@ -37,7 +37,10 @@ describe('a group’s lock [I14]', () => {
     return { ...ids, replica, host: `m${n}`, standalone: false };
   }
 
-  /** No holder has a workflow. Nor has `n3`, which waits. @returns who holds the lock then */
+  /**
+   * Neither the holders nor the waiting `n3` have a workflow.
+   * @returns the holders after the lock's check
+   */
   async function holdersAfterCheck(
     fleet: ScriptedFleet,
     ...given: Partial<Holder>[]
@@ -69,13 +72,13 @@ describe('a group’s lock [I14]', () => {
     [{ migrationId: null, phase: 'copy' }, 'n3'],
     [{ migrationId: 'm', phase: 'soak' }, 'n3'],
     [{ migrationId: 'm', phase: 'copy' }, 'n1'],
-  ])('whose lost holder has the record %j belongs to %s', async (readBinding, holder) => {
+  ])('if a lock’s lost holder has the record %j, %s gets the lock', async (readBinding, holder) => {
     const fleet = await openFleet();
     alter(fleet, { ...(readBinding && { readBinding }) });
     expect(await holdersAfterCheck(fleet, {})).toEqual([holder]);
   });
 
-  test('keeps a second holder whose machine does not answer', async () => {
+  test('a group’s lock keeps a lost holder whose machine does not answer', async () => {
     const fleet = await openFleet();
     fleet.break('agent m2');
     expect(await holdersAfterCheck(fleet, {}, {})).toEqual(['n2']);
@@ -86,7 +89,7 @@ describe('a group’s lock [I14]', () => {
     [24, true, 'n3'],
     [0, false, 'n3'],
   ])(
-    'whose member has not rejoined for %i hours, with an adapter: %s, belongs to %s [AVAIL-1]',
+    'if a lock’s holder has not rejoined its group for %i hours (adapter: %s), the lock belongs to %s [AVAIL-1]',
     async (hours, hasAdapter, holder) => {
       const fleet = await openFleet();
       fleet.node('c1/n1').isStopped = true;
@@ -103,7 +106,7 @@ test.each([
   [{ holds: [hold] }, true],
   [{ holds: [] }, false],
   [{ holds: [hold], recovery: { isRunning: true } }, false],
-])('a machine whose record has %j obeys a pause: %s [OPS-20]', async (record, obeys) => {
+])('a machine whose record has %j confirms a pause: %s [OPS-20]', async (record, obeys) => {
   const fleet = await openFleet();
   alter(fleet, { readBinding: { lease: 1, ...record } });
   const pause = { ...placed, lease: 1, holds: [hold], bytesPerSecond: null };
@@ -122,7 +125,7 @@ test.each([
   expect(await fleet.ask('readRecords', asked)).toEqual([{ ...placed, record, ...facts }]);
 });
 
-test('an agent’s error is not reported as its silence', async () => {
+test('an agent that answers a ping with an error is reported with that error, not as silent', async () => {
   const fleet = await openFleet();
   alter(fleet, { ping: ApplicationFailure.nonRetryable('the disk fails', 'io.failed') });
   expect(await fleet.ask('readMachines', { hosts: ['m1'], isPing: true })).toEqual([
@@ -130,7 +133,7 @@ test('an agent’s error is not reported as its silence', async () => {
   ]);
 });
 
-test('without a request, the store lists the rollouts that have not ended [OPS-16]', async () => {
+test('asked for no particular run, recallRuns lists the stored rollouts that have not ended [OPS-16]', async () => {
   const fleet = await openFleet({ windows: [{ from: '01:00', to: '02:00' }] });
   await fleet.waits(fleet.rollOut('fleet'), 'window');
   expect(await fleet.ask('recallRuns', null)).toEqual({

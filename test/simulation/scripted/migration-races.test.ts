@@ -1,4 +1,6 @@
-/** What a migration does when a request crosses a call, and what it sends to locks and rollouts. */
+/**
+ * What a migration does when a request races with a call, and what it sends to locks and rollouts.
+ */
 import { describe, expect, test } from 'vitest';
 
 import { decisionOf } from '../../../core/decisions/decision.ts';
@@ -34,8 +36,8 @@ function turnLive(fleet: ScriptedFleet): void {
   });
 }
 
-describe('a finalize does not wait', () => {
-  test('for a comparison in the soak', async () => {
+describe('a finalize in the soak', () => {
+  test('a finalize does not wait for a validation that is running in the soak', async () => {
     const fleet = await openFleet();
     turnLive(fleet);
     const comparisons = answering(fleet, 'soak-validate', untilCancelled(fleet));
@@ -46,7 +48,7 @@ describe('a finalize does not wait', () => {
     expect(fleet.did('finalize')).toEqual(['c1/n1']);
   });
 
-  test('for a probe, if the node may be unhealthy [OPS-10]', async () => {
+  test('a finalize waits for a running probe, unless unhealthy-node is allowed [OPS-10]', async () => {
     const fleet = await openFleet();
     const probes = answering(fleet, 'checkSoak', untilCancelled(fleet));
     fleet.migrate('c1/n1', { probeEverySeconds: 30 });
@@ -60,7 +62,7 @@ describe('a finalize does not wait', () => {
   });
 });
 
-test('a rollback is tried again if a resume has crossed the refusal of its signature', async () => {
+test('a rollback that the agent refuses as unsigned is retried if a resume has arrived meanwhile', async () => {
   const fleet = await openFleet();
   const calls = answering(fleet, 'decideRollback', (real, count) =>
     count > 0 ? real() : fleet.world.sleep(10_000).then(() => refusal('order.refused')),
@@ -72,7 +74,7 @@ test('a rollback is tried again if a resume has crossed the refusal of its signa
   expect(await fleet.ends(run)).toBe('rolled-back');
 });
 
-test('after a failure, the record of another lease is not taken for its own', async () => {
+test('after a failed step, a migration ignores a record that belongs to another lease', async () => {
   const fleet = await openFleet();
   answering(fleet, 'start', () => {
     answering(fleet, 'readBinding', adding({ lease: 2 }));
@@ -86,7 +88,7 @@ test.for([
   [undefined, 'its agent lost the workflow, and started the node on its source'],
   [{ by: 'ann', reason: 'errors' }, 'errors'],
 ] as const)(
-  'a rescued migration with the rollback %j ends because: %s',
+  'a migration that its agent has rescued, with the requested rollback %j, ends with the reason: %s',
   async ([rollback, why]) => {
     const fleet = await openFleet();
     answering(fleet, 'readBinding', () => ({ lease: 1, lastEnded: 'of-n1' }));
@@ -98,7 +100,7 @@ test.for([
 
 describe('a report', () => {
   test.for([true, false])(
-    'calls a rollback a rescue if the rollout retries it: %s',
+    'a member reports its rollback as a rescue only if its rollout retries rescues (%s)',
     async (rescues) => {
       const fleet = await openFleet();
       const reports = sent(fleet, 'memberReport');
@@ -113,7 +115,7 @@ describe('a report', () => {
     },
   );
 
-  test('names the alarms of the storage host', async () => {
+  test('a member’s report to its rollout names the alarms of the storage host', async () => {
     const fleet = await openFleet();
     const reports = sent(fleet, 'memberReport');
     answering(fleet, 'checkSoak', adding({ alarms: ['mirror-detached: its disk is full'] }));
@@ -127,11 +129,11 @@ describe('a report', () => {
   });
 });
 
-describe('a request for a lock passes a rejoining member [AVAIL-1]', () => {
+describe('a request for a group’s lock [AVAIL-1]', () => {
   const passing = (requests: readonly Record<string, unknown>[]): unknown[] =>
     requests.flatMap(({ to, passesRejoining }) => (passesRejoining ? [to] : []));
 
-  test('only in the group that its rollout checks', async () => {
+  test('a member may overtake a rejoining lock holder only in the group that its rollout checks', async () => {
     const fleet = await openFleet({ clusters: 2 });
     const requests = sent(fleet, 'acquireLease');
     answering(
@@ -144,7 +146,7 @@ describe('a request for a lock passes a rejoining member [AVAIL-1]', () => {
     expect([...new Set(passing(requests))]).toEqual(['group/c1']);
   });
 
-  test.for([true, false])('if its own node does not vote: %s', async (isAbsent) => {
+  test.for([true, false])('a down node skips the wait for a rejoin (%s)', async (isAbsent) => {
     const fleet = await openFleet();
     const requests = sent(fleet, 'acquireLease');
     if (isAbsent) answering(fleet, 'readMember', adding({ raft: null, absence: 'no-process' }));
@@ -154,7 +156,7 @@ describe('a request for a lock passes a rejoining member [AVAIL-1]', () => {
   });
 });
 
-test('a node without an adapter gives its lock back at the soak', async () => {
+test('a migration without an adapter releases the group’s lock at the soak, without waiting for its node to rejoin', async () => {
   const fleet = await openFleet();
   const requests = sent(fleet, 'acquireLease');
   fleet.migrate('c1/n1');
@@ -164,7 +166,7 @@ test('a node without an adapter gives its lock back at the soak', async () => {
   expect(requests.filter(({ isRejoining }) => isRejoining)).toEqual([]);
 });
 
-test('an abandon is sent only once to an agent that is known to be down [AVAIL-6]', async () => {
+test('an abandon is not retried repeatedly against an agent that is known to be down [AVAIL-6]', async () => {
   const fleet = await openFleet();
   fleet.migrate('c1/n1', { rescueAfterSeconds: 600 });
   await fleet.after('c1/n1 stop');
@@ -182,7 +184,7 @@ describe('a kept pause [OPS-20]', () => {
   const keep = (fleet: ScriptedFleet) =>
     fleet.request(run, 'keptHold', { id: 'of-n1', hold: record });
 
-  test('that was lifted before the store answered stays lifted', async () => {
+  test('a stored pause that is lifted before the store answers stays lifted', async () => {
     const fleet = await openFleet();
     const { pollers } = fleet.server.activities;
     const [queue = '', poll] = [...pollers].find(([name]) => name.includes('store')) ?? [];
@@ -198,7 +200,7 @@ describe('a kept pause [OPS-20]', () => {
     expect(statusOf(fleet).paused).toBe(false);
   });
 
-  test('of a member is recorded as lifted while its rollout’s pause still stands', async () => {
+  test('lifting a member’s queued pause is audited, although its rollout’s pause keeps the member paused', async () => {
     const fleet = await openFleet();
     start(fleet, { coordinator: 'cluster/c1' });
     await fleet.waits(run, 'approval');
@@ -213,7 +215,7 @@ describe('a kept pause [OPS-20]', () => {
     expect(fleet.audited(run)).toBe('resume abandon');
   });
 
-  test('changes nothing once the migration has ended', async () => {
+  test('a queued pause that arrives after the migration has ended changes nothing', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
     fleet.control.storeDownUntilMs = Infinity;
@@ -223,7 +225,7 @@ describe('a kept pause [OPS-20]', () => {
   });
 });
 
-test('the rollback of a live replica asks no other member of its group', async () => {
+test('the rollback of a live replica does not wait for another member that is down', async () => {
   const fleet = await openFleet();
   turnLive(fleet);
   const members = fleet.rollouts[0]?.members;

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { minuteMs, openFleet } from './open-fleet.ts';
 
 describe('the lock of a group [AVAIL-1]', () => {
-  test('stays with a migration that is abandoned in transition, even if its node serves', async () => {
+  test('a migration that is abandoned midway keeps the group’s lock, even if its node serves', async () => {
     const fleet = await openFleet();
     fleet.break('probe c1/n1');
     const first = fleet.migrate('c1/n1');
@@ -25,7 +25,7 @@ describe('the lock of a group [AVAIL-1]', () => {
     expect(fleet.did('probe')).toEqual(['c1/n1', 'c1/n2']);
   });
 
-  test('passes on when a rollback has ended, and its workflow then ends too', async () => {
+  test('the group’s lock passes to the next migration after a rollback, and its workflow ends once it is idle', async () => {
     const fleet = await openFleet();
     const first = fleet.migrate('c1/n1', { approval: 'manual' });
     const second = fleet.migrate('c1/n2', { approval: 'manual' });
@@ -41,7 +41,7 @@ describe('the lock of a group [AVAIL-1]', () => {
     await fleet.until(() => fleet.server.runningIds().length === 0);
   });
 
-  test('is not granted again after its own workflow was lost', async () => {
+  test('a group’s lock that is held is not granted again after the lock’s workflow is terminated', async () => {
     const fleet = await openFleet();
     fleet.break('probe c1/n1');
     await fleet.waits(fleet.migrate('c1/n1'), 'failed');
@@ -53,7 +53,7 @@ describe('the lock of a group [AVAIL-1]', () => {
   });
 });
 
-test('only the approval of the present proof cuts over, and each decision is audited', async () => {
+test('a migration cuts over only on an approval of its current proof, and audits each decision', async () => {
   const fleet = await openFleet();
   const run = fleet.migrate('c1/n1', { approval: 'manual' });
   await fleet.waits(run, 'approval');
@@ -93,7 +93,7 @@ test('only the approval of the present proof cuts over, and each decision is aud
   expect(fleet.audited(run)).toBe('start approve cutover complete finalize end');
 });
 
-test('a pause holds the next step, and the stopped node is notified once [OPS-18]', async () => {
+test('a pause blocks a migration’s next step, and one notification reports the stopped node [OPS-18]', async () => {
   const fleet = await openFleet();
   const run = fleet.migrate('c1/n1', { finalize: 'auto' });
   await fleet.after('c1/n1 fence');
@@ -174,7 +174,7 @@ test('a migration that ends while the store is down still records and notifies i
   expect(fleet.notified).toEqual([`${run} ended`]);
 });
 
-test('a machine that has lost its record is left alone until an operator decides [CUT-20]', async () => {
+test('a migration whose machine has lost its record waits until an operator allows reverted-machine [CUT-20]', async () => {
   const fleet = await openFleet();
   const run = fleet.migrate('c1/n1', { finalize: 'auto' });
   await fleet.waits(run, 'soak');

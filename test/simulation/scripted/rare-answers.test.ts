@@ -21,7 +21,7 @@ const pauseOnMachine = (fleet: ScriptedFleet) =>
   fleet.during(pauseLocally(fleet.agents.storeOf(fleet.node('c1/n1')), { by: 'ann', reason: '' }));
 
 describe('a refused call', () => {
-  test('to stop a node that serves again leads to another check of its group [AVAIL-2]', async () => {
+  test('if the agent refuses a stop because the node serves again, the migration checks the group again before it retries [AVAIL-2]', async () => {
     const fleet = await openFleet();
     answering(fleet, 'stop', refusingOnce('member.serves-again'));
     const calls = answering(fleet, /^(stop|readMember)$/);
@@ -34,7 +34,7 @@ describe('a refused call', () => {
     [true, 'finalized'],
     [false, 'rolled-back'],
   ] as const)(
-    'ends the migration according to whether a resume arrived meanwhile (%s), as %s',
+    'a failed copy is retried only if a resume arrived during it (resumed: %s, outcome: %s)',
     async ([isResumed, outcome]) => {
       const fleet = await openFleet();
       const copies = answering(fleet, 'copy', (real, count) =>
@@ -47,7 +47,7 @@ describe('a refused call', () => {
     },
   );
 
-  test('for lack of a signature drops the rollback, which a resume does not repeat', async () => {
+  test('a rollback that the agent refuses as unsigned is dropped, and a resume does not repeat it', async () => {
     const fleet = await openFleet();
     answering(fleet, 'decideRollback', refusingOnce('order.refused'));
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
@@ -58,7 +58,7 @@ describe('a refused call', () => {
     expect(fleet.did('rollback-stop')).toEqual([]);
   });
 
-  test('for lack of a signature drops the accepted loss too', async () => {
+  test('an accepted loss that the agent refuses as unsigned is dropped, and a resume does not repeat it', async () => {
     const fleet = await openFleet();
     answering(fleet, 'admit', refusingOnce('migration.needs-choice', { choices: 'target-lost' }));
     const accepted = answering(fleet, 'decideAccept', () => refusal('order.refused'));
@@ -70,7 +70,7 @@ describe('a refused call', () => {
     expect(accepted).toMatchObject([{ loss: 'target-lost', by: 'operator' }]);
   });
 
-  test('to finalize offers the rollback again, even if the record cannot be read', async () => {
+  test('after a failed finalize, the status offers a rollback again, even if the record cannot be read', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
     answering(fleet, /^(finalize|readBinding)$/, () => refusal('io.failed'));
@@ -84,7 +84,7 @@ describe('a refused call', () => {
 test.for([
   [[], ['swap', 'finalize']],
   [['trim-source'], ['copy', 'swap', 'finalize']],
-])('with the overrides %j, signed orders go with %j [OPS-8]', async ([allow, steps]) => {
+])('with the overrides %j, the signed orders go to %j [OPS-8]', async ([allow, steps]) => {
   const fleet = await openFleet();
   const calls = answering(fleet, /^(copy|swap|finalize)$/);
   start(fleet, { signed: { start: 'an order' }, site: { allow } }, { finalize: 'auto' });
@@ -93,7 +93,7 @@ test.for([
 });
 
 describe('a record that has changed under the migration', () => {
-  test('during a local pause ends it, and leaves the lock to the new owner [OPS-19]', async () => {
+  test('a locally paused migration whose record gets another owner ends as superseded, and does not release the group’s lock [OPS-19]', async () => {
     const fleet = await openFleet();
     fleet.migrate('c1/n1');
     await fleet.after('c1/n1 stop');
@@ -107,7 +107,7 @@ describe('a record that has changed under the migration', () => {
   });
 });
 
-test.for([1, 40])('a reboot is followed although %i calls of the roll call fail', async (lost) => {
+test.for([1, 40])('a migration survives a reboot although %i pings fail', async (lost) => {
   const fleet = await openFleet();
   fleet.migrate('c1/n1', { finalize: 'auto' });
   await fleet.after('c1/n1 stop');
@@ -125,7 +125,7 @@ test('a migration that waits for approval learns of a local pause from its keep-
   expect(statusOf(fleet).waiting).toMatchObject({ code: 'replica.paused-locally' });
 });
 
-test('a rescue that has failed is notified when the workflow takes over [AVAIL-6]', async () => {
+test('a workflow that takes over after a failed rescue sends a notification of that failure [AVAIL-6]', async () => {
   const fleet = await openFleet();
   const rescue = { beganMs: fleet.world.nowMs, hasSucceeded: false, reason: 'no start' };
   answering(fleet, 'own', adding({ rescue }));
@@ -146,7 +146,7 @@ describe('a disk that fills in the soak [SPACE-6]', () => {
   test.for([
     [{ isOutOfSpace: true }, ['9 MiB are free']],
     [{ isOutOfSpace: false }, []],
-  ] as const)('is watched after a probe that cannot begin: %j', async ([facts, shown]) => {
+  ] as const)('low space is shown if a probe fails for it: %j', async ([facts, shown]) => {
     const fleet = await openFleet();
     answering(fleet, 'checkSoak', () => refusal('io.failed', {}, facts));
     answering(fleet, 'watchSpace', () => ({ space }));
@@ -161,7 +161,7 @@ describe('a disk that fills in the soak [SPACE-6]', () => {
     [() => ({ space: { low: null } }), []],
     [() => ({ space }), ['9 MiB are free; the trim failed: it had no effect']],
     [() => refusal('io.failed'), ['9 MiB are free; the trim failed: the agent says io.failed']],
-  ] as const)('is trimmed once, and not in a pause: %$', async ([answer, shown]) => {
+  ] as const)('a full disk is trimmed once, but not in a pause: %$', async ([answer, shown]) => {
     const fleet = await openFleet();
     answering(fleet, 'checkSoak', refusingOnce('io.failed', {}, { isOutOfSpace: true }));
     const calls = answering(fleet, 'watchSpace', () => (trims() === 0 ? { space } : answer()));
@@ -177,7 +177,7 @@ describe('a disk that fills in the soak [SPACE-6]', () => {
     expect([trims(), warnings(fleet)]).toEqual([1, shown]);
   });
 
-  test('shows a reverted machine [CUT-20]', async () => {
+  test('if the free-space check finds a reverted machine, the migration fails with record.reverted [CUT-20]', async () => {
     const fleet = await openFleet();
     answering(fleet, 'checkSoak', () => refusal('io.failed', {}, { isOutOfSpace: true }));
     answering(fleet, 'watchSpace', () => refusal('record.reverted'));
@@ -189,7 +189,10 @@ describe('a disk that fills in the soak [SPACE-6]', () => {
 describe('a start that has failed in a rollback [AVAIL-3]', () => {
   type Answer = Parameters<typeof answering>[2];
 
-  /** @param later the answer to each later start @returns the starts */
+  /**
+   * @param later the answer to each later start
+   * @returns the later starts
+   */
   async function afterFailedStart(fleet: ScriptedFleet, later: Answer, absence = 'no-process') {
     const starts = answering(fleet, 'start-back', (real, count) =>
       count === 0 ? refusal('hook.failed', { files: 'first' }) : later?.(real, count),
@@ -206,10 +209,10 @@ describe('a start that has failed in a rollback [AVAIL-3]', () => {
   }
 
   test.for([
-    // The agent refuses this one, because the files are others.
+    // The agent refuses this start, because the files have changed.
     ['no-process', { startsAgain: true, onlyIfFiles: 'first' }, null],
     ['sealed', expect.not.objectContaining({ startsAgain: true }), 'rolled-back'],
-  ] as const)('is tried again for a node with the absence %s', async ([absence, request, end]) => {
+  ] as const)('a rollback restarts a node whose state is %s', async ([absence, request, end]) => {
     const fleet = await openFleet();
     expect(await afterFailedStart(fleet, (real) => real(), absence)).toMatchObject([request]);
     expect(statusOf(fleet).outcome).toBe(end);
@@ -218,14 +221,14 @@ describe('a start that has failed in a rollback [AVAIL-3]', () => {
   test.for([
     ['start.not-repeated', 'hook.failed', 'given-up'],
     ['io.failed', 'io.failed', undefined],
-  ] as const)('is not repeated after %s, and shows %s', async ([answer, code, state]) => {
+  ] as const)('after %s, a start is not retried, and shows %s', async ([answer, code, state]) => {
     const fleet = await openFleet();
     expect(await afterFailedStart(fleet, () => refusal(answer))).toHaveLength(1);
     const { waiting, accounts } = statusOf(fleet);
     expect([waiting?.code, accounts?.[0]?.start]).toEqual([code, state]);
   });
 
-  test('is not repeated if a pause arrives while the node is asked', async () => {
+  test('a rollback does not retry a failed start if a pause arrives while the node is being checked', async () => {
     const fleet = await openFleet();
     answering(fleet, 'readMember', async (real) => {
       if (statusOf(fleet).accounts?.[0]?.start === 'repeated') {
@@ -238,7 +241,7 @@ describe('a start that has failed in a rollback [AVAIL-3]', () => {
     expect(statusOf(fleet).paused).toBe(true);
   });
 
-  test('is repeated with the same files after its agent was away', async () => {
+  test('a retried start that times out is sent again, still on condition that the files are unchanged', async () => {
     const fleet = await openFleet();
     const later: Answer = (real, count) => (count === 1 ? Promise.reject(away) : real());
     const request = { onlyIfFiles: 'first' };
@@ -264,7 +267,7 @@ test('a node whose process serves two groups is stopped only with both locks [AV
   await fleet.until(() => fleet.server.runningIds().length === 0);
 });
 
-test('a run that continues from the record keeps its pause, also at a retry of that resume', async () => {
+test('a migration that is continued from its record keeps its pause, even if that resume is sent twice', async () => {
   const fleet = await openFleet();
   const heldBy = decisionOf('paused', run, { operationId: '1', by: 'operator', reason: 'a disk' });
   const resume = { operationId: 'first', by: 'bob' };
@@ -280,7 +283,7 @@ test('a run that continues from the record keeps its pause, also at a retry of t
   await fleet.waits(run, 'soak');
 });
 
-test('a queued pause that arrives again stays lifted [OPS-20]', async () => {
+test('a queued pause that was lifted stays lifted when it is delivered again [OPS-20]', async () => {
   const fleet = await openFleet();
   await fleet.waits(fleet.migrate('c1/n1'), 'soak');
   const hold = decisionOf('paused', run, { by: 'operator', operationId: 'kept' });
@@ -306,7 +309,7 @@ describe('a plan', () => {
     ['binary', 'none', [group]],
     ['live', 'manual', [group]],
   ] as const)(
-    'of a %s migration with the approval %s adds the findings %j',
+    'the plan of a %s migration with the approval %s adds the findings %j',
     async ([mode, approval, added]) => {
       const fleet = await openFleet();
       answering(fleet, 'preflight', adding({ mode, findings: [] }));
@@ -314,7 +317,7 @@ describe('a plan', () => {
     },
   );
 
-  test('checks no group for a standalone migration, or without an adapter', async () => {
+  test('a plan does not check the Raft group for a standalone migration, or without an adapter', async () => {
     const fleet = await openFleet();
     const input = fleet.inputOf('c1/n1');
     answering(fleet, 'preflight', adding({ findings: [] }));
@@ -325,7 +328,7 @@ describe('a plan', () => {
     expect(await warningsOf(fleet, input)).toEqual([]);
   });
 
-  test('fails if the node cannot be asked, unless a finding has failed already', async () => {
+  test('a plan fails if the node cannot be queried, unless a preflight check has already failed', async () => {
     const fleet = await openFleet();
     const input = fleet.inputOf('c1/n1');
     answering(fleet, 'readMember', () => refusal('io.failed'));
@@ -337,7 +340,7 @@ describe('a plan', () => {
 });
 
 describe('a member whose rollout is gone', () => {
-  test('is stopped only after an operator’s resume, and cut over after an approval', async () => {
+  test('a member without a rollout is stopped only after an operator’s resume, and cuts over after an approval', async () => {
     const fleet = await openFleet();
     start(fleet, { coordinator: 'cluster/c1' }, { approval: 'manual' });
     await fleet.waits(run, 'approval');
@@ -351,7 +354,7 @@ describe('a member whose rollout is gone', () => {
     expect(fleet.did('swap')).toEqual(['c1/n1']);
   });
 
-  test('obeys no order twice, and none for another input', async () => {
+  test('a member ignores a duplicate order, and an order for another input', async () => {
     const fleet = await openFleet();
     start(fleet, { coordinator: 'cluster/c1' });
     await fleet.waits(run, 'approval');
@@ -365,7 +368,7 @@ describe('a member whose rollout is gone', () => {
   });
 });
 
-test('a late grant of a lock that no run holds is given back [AVAIL-1]', async () => {
+test('a migration releases a lock that is granted after it no longer needs it [AVAIL-1]', async () => {
   const fleet = await openFleet();
   await fleet.waits(fleet.migrate('c1/n1'), 'soak');
   const released: unknown[] = [];

@@ -31,7 +31,7 @@ async function promises(fleet: ScriptedFleet, run: string): Promise<string[] | u
 }
 
 describe.each(Object.entries(interruptions))('if %s, a stopped member [AVAIL-6]', (_, cut) => {
-  test('is back after five minutes, and migrates again after a resume', async () => {
+  test('the agent restarts the stopped node of an interrupted rollout after five minutes, and a resume migrates it again', async () => {
     const { fleet, run, node } = await withNodeDown({ onFailure: 'rollback-cluster' });
     cut(fleet);
     await fleet.pass(4.9 * minuteMs);
@@ -45,7 +45,7 @@ describe.each(Object.entries(interruptions))('if %s, a stopped member [AVAIL-6]'
   });
 
   test.each(['rescue: false', 'a pause', 'an abandon', 'atWindowEnd: hold'] as const)(
-    'stays down under %s',
+    'the agent does not restart the stopped node of an interrupted rollout, given %s',
     async (why) => {
       const { fleet, run, node } = await withNodeDown({
         ...(why === 'rescue: false' && { rescue: false }),
@@ -64,7 +64,7 @@ describe.each(Object.entries(interruptions))('if %s, a stopped member [AVAIL-6]'
 });
 
 describe('a rescue [AVAIL-6]', () => {
-  test('that a new workflow finishes is no failure', async () => {
+  test('if a resume takes over while the agent is rolling a member back, that rollback does not count as a failure', async () => {
     const { fleet, run } = await withNodeDown({ onFailure: 'rollback-cluster' });
     fleet.server.terminate(run);
     await fleet.after('c1/n1 discard');
@@ -74,7 +74,7 @@ describe('a rescue [AVAIL-6]', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('without the control store is retried twice, and then needs an operator [AVAIL-7]', async () => {
+  test('a member that is rolled back because the store is down is retried twice, and then needs an operator [AVAIL-7]', async () => {
     const { fleet, run, node } = await withNodeDown({});
     for (const stops of [1, 2, 3]) {
       await fleet.until(() => fleet.did('stop').length === stops);
@@ -87,11 +87,11 @@ describe('a rescue [AVAIL-6]', () => {
   });
 });
 
-describe('a resumed fleet brings a stopped member back [AVAIL-5]', () => {
+describe('a resumed fleet with a stopped member [AVAIL-5]', () => {
   test.each([
     ['its window has ended', { windows }, 'finalized'],
     ['its deadline has passed', { deadlineSeconds: 300 }, 'rolled-back'],
-  ])('although %s, and stops no other', async (_, setting, outcome) => {
+  ])('a resumed fleet restarts its stopped node although %s', async (_, setting, outcome) => {
     const { fleet, run, node } = await withNodeDown({ ...setting, rescue: false }, 'fleet');
     fleet.server.loseAll();
     await fleet.pass(10 * minuteMs);
@@ -103,7 +103,7 @@ describe('a resumed fleet brings a stopped member back [AVAIL-5]', () => {
     expect(await fleet.ends(run)).toBe(outcome);
   });
 
-  test('without a slot, and then waits for one [ROLL-6]', async () => {
+  test('a resumed fleet restarts its stopped node without a free slot, and waits for a slot before it stops another [ROLL-6]', async () => {
     const limits = { concurrency: { clusters: 1 }, failureBudget: 1 };
     const waves = [{ clusters: '100%' }];
     const setting = { clusters: 2, shape: 'binary', rescue: false, waves, ...limits } as const;
@@ -126,7 +126,7 @@ describe('a resumed fleet brings a stopped member back [AVAIL-5]', () => {
     ['resume', 'finalized'],
     ['rollback', 'rolled-back'],
   ] as const)(
-    'after its failure, without a slot, and then obeys a %s [ROLL-6]',
+    'a resume restarts a failed member’s node without a free slot, and the fleet then obeys a %s [ROLL-6]',
     async (last, outcome) => {
       const limits = { concurrency: { clusters: 1 }, failureBudget: 1, onFailure: 'hold' } as const;
       const setting = { clusters: 2, waves: [{ clusters: '100%' }], ...limits };
@@ -150,7 +150,7 @@ describe('a resumed fleet brings a stopped member back [AVAIL-5]', () => {
   );
 });
 
-/** With the fleet's id and input, as a token of the role `operate` may. */
+/** Starts `c2` with the fleet's id and input, as a token of the role `operate` may. */
 function startSecondCluster(fleet: ScriptedFleet): void {
   void fleet.server.start({
     type: 'migrateCluster',
@@ -164,7 +164,7 @@ describe('a restart grants no approval [OPS-16]', () => {
   test.each([
     ['while it waits for that approval', 'c1/n3 finalize'],
     ['in its first wave', 'c1/n1 probe'],
-  ])('to a cluster of a later wave that somebody has started %s', async (_, step) => {
+  ])('a resume does not approve a later wave’s cluster, started %s', async (_, step) => {
     const fleet = await openFleet({
       ...ending,
       shape: 'binary',
@@ -186,7 +186,7 @@ describe('a restart grants no approval [OPS-16]', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('to a cluster beyond the last wave', async () => {
+  test('a resumed fleet does not approve a manually started cluster that is in none of its waves', async () => {
     const setting = { shape: 'binary', clusters: 2, approval: 'per-wave' } as const;
     const { fleet, run } = await withNodeDown({ ...setting, waves: [{ clusters: 1 }] }, 'fleet');
     fleet.server.terminate(run);
@@ -196,7 +196,7 @@ describe('a restart grants no approval [OPS-16]', () => {
     expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2', 'c1/n3']);
   });
 
-  test('to a stopped member, which restarts on its source if the store has lost it', async () => {
+  test('if the store has lost a rollout’s approval, the stopped member restarts on its source and waits for a new approval', async () => {
     const fleet = await openFleet({ ...ending, approval: 'per-cluster', rescue: false });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -212,7 +212,7 @@ describe('a restart grants no approval [OPS-16]', () => {
   });
 });
 
-test('a member that has reported before its record was read is retried from that record', async () => {
+test('a restarted rollout can retry a failed member whose report arrived before its record was read', async () => {
   const fleet = await openFleet({ ...ending, shape: 'binary', rescue: false });
   const reports: unknown[] = [];
   fleet.server.onSignal = (_, { name, given }) =>

@@ -20,7 +20,7 @@ const interruptions = {
 };
 
 describe('an interrupted cluster [OPS-16]', () => {
-  test('that was paused does not retry the failed stop of a rollback', async () => {
+  test('a paused rollout that is lost and continued does not retry a rollback’s failed stop until the pause is lifted', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -42,7 +42,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     ['lost', 'resume'],
     ['abandoned', 'resume'],
     ['lost', 'start'],
-  ] as const)('that was paused and %s comes back paused at a %s', async (cause, way) => {
+  ] as const)('a paused rollout that was %s is still paused after a %s', async (cause, way) => {
     const fleet = await openFleet(quick);
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 probe');
@@ -69,7 +69,7 @@ describe('an interrupted cluster [OPS-16]', () => {
   });
 
   test.each(['cluster/c1', 'replica/c1/n1'])(
-    'continues only by a resume that names the abandon of %s',
+    'after an abandon of %s, the rollout continues only by a resume that names the abandon',
     async (abandoned) => {
       const fleet = await openFleet({ shape: 'binary' });
       const run = fleet.rollOut('cluster');
@@ -100,7 +100,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     },
   );
 
-  test('keeps its throttle, standing overrides, skips and unused approval', async () => {
+  test('a resumed rollout keeps its throttle, its standing overrides, its skips and an unused approval', async () => {
     const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -120,7 +120,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     expect(start).toMatchObject({ site: { allow: ['low-space'] } });
   });
 
-  test('cuts its stopped member over without a second approval [AVAIL-5]', async () => {
+  test('a resumed rollout cuts its stopped member over without a second approval [AVAIL-5]', async () => {
     const fleet = await openFleet({ approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -138,7 +138,7 @@ describe('an interrupted cluster [OPS-16]', () => {
   test.each([
     [null, members.toReversed(), 'rolled-back'],
     ['n1', ['c1/n1'], undefined],
-  ])('finishes the rollback of %s that a pause had delayed', async (member, back, outcome) => {
+  ])('a resumed rollout finishes a paused rollback (member: %s)', async (member, back, outcome) => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -157,7 +157,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     expect(fleet.did('stop')).toEqual(members);
   });
 
-  test('obeys a pause and an abandon while the store is down, and then stores them', async () => {
+  test('a rollout obeys a pause and an abandon while the store is down, and stores them when it is back', async () => {
     const fleet = await openFleet(quick);
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -176,7 +176,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     });
   });
 
-  test('keeps its changed members', async () => {
+  test('a resumed rollout keeps its amended list of members', async () => {
     const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -194,7 +194,7 @@ describe('an interrupted cluster [OPS-16]', () => {
 describe('an interrupted fleet [OPS-16]', () => {
   const waves = [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }];
 
-  test('comes back stopped, with its skip, until a resume names the stop', async () => {
+  test('a stopped fleet that is lost and continued keeps its skip, and stays stopped until a resume names the stop', async () => {
     const fleet = await openFleet({ ...quick, clusters: 3, concurrency: { clusters: 1 } });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n1 stop');
@@ -211,7 +211,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     expect(fleet.did('finalize')).toHaveLength(6);
   });
 
-  test('brings a later wave’s node back at once, and asks only for the next wave', async () => {
+  test('a resumed fleet restarts the stopped node of its second wave at once, and asks for approval only for the third wave', async () => {
     const given = {
       clusters: 3,
       approval: 'per-wave',
@@ -230,7 +230,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     expect(await fleet.waits(run, 'wave-approval')).toContain('wave-3');
   });
 
-  test('finishes its rollback, also of clusters that Temporal has lost', async () => {
+  test('a fleet that is lost during its rollback finishes it in every cluster after a resume', async () => {
     const fleet = await openFleet({ shape: 'binary', clusters: 2, concurrency: { clusters: 1 } });
     const run = fleet.rollOut('fleet');
     await fleet.waits(run, 'finalize');
@@ -242,7 +242,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     expect([fleet.did('probe-back').length, fleet.did('stop').length]).toEqual([6, 6]);
   });
 
-  test('does not continue its rollback in a cluster that an operator has paused', async () => {
+  test('a resumed fleet does not continue its rollback in a cluster that an operator has paused', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('fleet');
     await fleet.waits(run, 'finalize');
@@ -258,7 +258,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     expect(await fleet.ends(run)).toBe('rolled-back');
   });
 
-  test('keeps the skip of a member that joined one of its clusters', async () => {
+  test('a resumed fleet keeps the skip of a member that had joined one of its clusters', async () => {
     const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
     const [run, { members: all = [] } = {}] = ['fleet/prod', fleet.rollouts[0]];
     const joined = all
@@ -279,7 +279,7 @@ describe('an interrupted fleet [OPS-16]', () => {
     });
   });
 
-  test('that was abandoned is not continued by one of its clusters', async () => {
+  test('resuming a cluster of an abandoned fleet continues only that cluster', async () => {
     const fleet = await openFleet({ shape: 'binary', clusters: 2, waves });
     const run = fleet.rollOut('fleet');
     await fleet.after('c1/n1 stop');
@@ -291,12 +291,12 @@ describe('an interrupted fleet [OPS-16]', () => {
   });
 });
 
-describe('a matching id alone takes no run over [OPS-17]', () => {
+describe('a run with a matching id [OPS-17]', () => {
   test.each([
     ['the store', { soakSeconds: 60 }, 'policy.soakSeconds was 120, and is now 60'],
     ['the store', { finalize: 'per-cluster' }, 'policy.finalize was "manual", and is now'],
     ['the records', { soakSeconds: 60 }, ', policy.soakSeconds was 120, and is now 60'],
-  ] as const)('%s refuses %j, and the right start still works', async (source, changed, said) => {
+  ] as const)('a check against %s refuses a restart with %j', async (source, changed, said) => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'soak');
@@ -314,7 +314,7 @@ describe('a matching id alone takes no run over [OPS-17]', () => {
     expect(fleet.did('finalize')).toEqual([]);
   });
 
-  test('a fleet waits for a cluster that has its id and another input', async () => {
+  test('a fleet does not take over a cluster’s rollout that has the same id but another input', async () => {
     const fleet = await openFleet({ ...quick, clusters: 2, approval: 'per-wave' });
     const [, input] = fleet.rollouts;
     const replica = { ...input?.policy.replica, deleteSource: true };
@@ -333,7 +333,7 @@ describe('a matching id alone takes no run over [OPS-17]', () => {
     });
   });
 
-  test('a cluster neither steers nor adopts a migration that has its member’s id', async () => {
+  test('a rollout neither steers nor adopts a single migration that has the id it would give that member', async () => {
     const fleet = await openFleet({ approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -350,7 +350,7 @@ describe('a matching id alone takes no run over [OPS-17]', () => {
     { from: '00:30', to: '23:00' },
   ];
 
-  test('a start that overlaps a member’s last report does not reuse the id of its ended migration', async () => {
+  test('a late duplicate start of a member’s ended migration does not keep the rollout from finishing', async () => {
     const fleet = await openFleet({ finalize: 'per-cluster', windows });
     const [run, member] = [fleet.rollOut('cluster'), 'replica/c1/n1'];
     const start = vi.spyOn(fleet.server, 'start');
@@ -379,7 +379,7 @@ describe('a matching id alone takes no run over [OPS-17]', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('a migration that waits for its group ends untouched at a rollback', async () => {
+  test('a rollback of a migration that still waits for its group’s lock ends it without touching the machine', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n1', { approval: 'manual' }), 'approval');
     const second = fleet.migrate('c1/n2');

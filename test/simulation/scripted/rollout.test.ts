@@ -6,7 +6,7 @@ import { minuteMs, openFleet } from './open-fleet.ts';
 const members = ['c1/n1', 'c1/n2', 'c1/n3'];
 
 describe('a cluster', () => {
-  test('stops nobody before its approval is recorded, and its leader last', async () => {
+  test('a rollout stops no node before its approval is in the audit log, and stops the leader last', async () => {
     const fleet = await openFleet({ approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -30,7 +30,7 @@ describe('a cluster', () => {
     expect(fleet.notified.at(-1)).toBe(`${run} ended`);
   });
 
-  test('passes a pause and a throttle on to the member in progress', async () => {
+  test('a rollout passes a pause and a throttle on to the member in progress', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n2 stop');
@@ -49,7 +49,7 @@ describe('a cluster', () => {
     ['hold', []],
     ['rollback-replica', ['c1/n2']],
   ] as const)(
-    'with onFailure %s rolls back %j, and continues at a resume',
+    'after a failed probe, onFailure %s rolls back %j, and a resume finishes the rollout',
     async (onFailure, back) => {
       const fleet = await openFleet({
         shape: 'binary',
@@ -70,7 +70,7 @@ describe('a cluster', () => {
     },
   );
 
-  test('with onFailure rollback-cluster rolls back the failed member first', async () => {
+  test('after a failed probe, onFailure rollback-cluster rolls back the failed member first, and then the others', async () => {
     const fleet = await openFleet({ shape: 'binary', onFailure: 'rollback-cluster' });
     fleet.break('probe c1/n2');
     const run = fleet.rollOut('cluster');
@@ -81,7 +81,7 @@ describe('a cluster', () => {
     expect(fleet.control.notifications.at(-1)?.text).toMatch(/has ended: rolled-back \(.*n2/);
   });
 
-  test('waits for another migration of a member, until that member is skipped', async () => {
+  test('a rollout waits for a member that another migration owns, until that member is skipped', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     await fleet.waits(fleet.migrate('c1/n1'), 'soak');
     const run = fleet.rollOut('cluster');
@@ -92,7 +92,7 @@ describe('a cluster', () => {
     expect(fleet.did('finalize').toSorted()).toEqual(['c1/n2', 'c1/n3']);
   });
 
-  test('is not skipped as blocked while a machine has its open migration [ROLL-7]', async () => {
+  test('a blocked rollout is not skipped while one of its machines has its migration open [ROLL-7]', async () => {
     const fleet = await openFleet({ shape: 'binary', skipBlockedAfterSeconds: 60 });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 probe');
@@ -104,7 +104,7 @@ describe('a cluster', () => {
     expect(fleet.status(run)).toMatchObject({ outcome: null });
   });
 
-  test('that is started again does not wait for the machine of a given-up member', async () => {
+  test('a restarted rollout stops waiting for an unreachable machine once its member is given up', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'soak');
@@ -118,7 +118,7 @@ describe('a cluster', () => {
     expect(fleet.status(run)).toMatchObject({ members: stages, waiting: { kind: 'finalize' } });
   });
 
-  test('waits for a member that is down, and leaves a skipped one alone [AVAIL-2]', async () => {
+  test('a rollout waits for a member that is down even after it is skipped, and then migrates only the others [AVAIL-2]', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     fleet.node('c1/n2').downUntilMs = Infinity;
     const run = fleet.rollOut('cluster');
@@ -132,7 +132,7 @@ describe('a cluster', () => {
     expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n3']);
   });
 
-  test('leaves its leader running if it does not step down, until a resume', async () => {
+  test('if the leader does not step down, the rollout leaves it running and waits for a resume', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     fleet.group('c1').futileStepDowns = 2;
     const run = fleet.rollOut('cluster');
@@ -143,7 +143,7 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('still holds for its leader after the window has ended that migration [AVAIL-7]', async () => {
+  test('a rollout whose leader does not step down still waits for a resume in the next window [AVAIL-7]', async () => {
     const windows = [
       { from: '00:00', to: '00:05' },
       { from: '00:10', to: '23:00' },
@@ -166,7 +166,7 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('asks its leader again after a failed transfer, although it may stop a leader', async () => {
+  test('a rollout retries a failed leadership transfer, even if stopLeader would let it stop the leader', async () => {
     const fleet = await openFleet({ shape: 'binary', stopLeader: true });
     fleet.group('c1').refusesTransfers = true;
     const run = fleet.rollOut('cluster');
@@ -178,7 +178,7 @@ describe('a cluster', () => {
     await fleet.after('c1/n3 stop');
   });
 
-  test('finalizes nobody while one member fails its probe [CUT-19]', async () => {
+  test('a rollout finalizes no member while one member fails its probe [CUT-19]', async () => {
     const fleet = await openFleet({ finalize: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'soak');
@@ -191,7 +191,7 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('finalizes an unhealthy member only if an operator allows that', async () => {
+  test('a rollout with an unhealthy member is finalized only if an operator allows unhealthy-node', async () => {
     const fleet = await openFleet();
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -204,7 +204,7 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('shows and notifies a pause of one member, which its own resume leaves', async () => {
+  test('a rollout shows and notifies of one member’s pause, and resuming the rollout does not lift it', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -219,7 +219,7 @@ describe('a cluster', () => {
     expect(fleet.listed(run)).toBe('ended');
   });
 
-  test('notices a reverted machine, although the member’s workflow was lost [CUT-20]', async () => {
+  test('a rollout detects a reverted machine, even if the member’s workflow was terminated [CUT-20]', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');
@@ -230,7 +230,7 @@ describe('a cluster', () => {
     expect(fleet.did('stop')).toEqual(members);
   });
 
-  test('gives a rebuilt server up, and changes nothing on it', async () => {
+  test('an operator can give up a server that was rebuilt during the soak, and the rollout finalizes only the others', async () => {
     const fleet = await openFleet({ shape: 'binary', replica: {} });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'soak');
@@ -246,7 +246,7 @@ describe('a cluster', () => {
     expect(fleet.did('finalize').toSorted()).toEqual(['c1/n1', 'c1/n3']);
   });
 
-  test('stops nobody before its window opens', async () => {
+  test('a rollout stops no node before its maintenance window opens', async () => {
     const fleet = await openFleet({ shape: 'binary', windows: [{ from: '01:00', to: '02:00' }] });
     await fleet.waits(fleet.rollOut('cluster'), 'window');
     await fleet.after('c1/n1 stop');
@@ -254,7 +254,7 @@ describe('a cluster', () => {
   });
 
   test.each(['cluster/c1', 'replica/c1/n2'])(
-    'repeats no step after %s was terminated',
+    'a rollout stops no member twice after %s was terminated',
     async (lost) => {
       const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
       const run = fleet.rollOut('cluster');
@@ -266,7 +266,7 @@ describe('a cluster', () => {
     },
   );
 
-  test('that is abandoned leaves its members to their operators', async () => {
+  test('after a rollout is abandoned, its member in progress continues alone, and no other member begins', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');
@@ -277,7 +277,7 @@ describe('a cluster', () => {
     expect(fleet.did('stop')).toEqual(['c1/n1']);
   });
 
-  test('gives a member up only once it has left the group', async () => {
+  test('skip --departed is refused until the member has left the Raft configuration', async () => {
     const fleet = await openFleet({ shape: 'binary', replica: {} });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'finalize');

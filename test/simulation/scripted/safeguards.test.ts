@@ -6,7 +6,7 @@ import { withSafeguards, type Safeguards } from '../../../core/migration/safegua
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet, Setting } from './scripted-fleet.ts';
 
-/** Those of a run that 0.16.0 has begun. */
+/** The terms of a run that 0.16.0 has begun. */
 const earlierTerms = withSafeguards(strictTerms, {});
 
 function choosing(chosen: Partial<Safeguards>): SiteTerms {
@@ -26,7 +26,7 @@ function breakOnTarget(fleet: ScriptedFleet, hook: string): void {
 }
 
 describe('a node that fails on its target [AVAIL-3]', () => {
-  test('is rolled back by a single migration', async () => {
+  test('by default, a single migration rolls back a node that fails on its target', async () => {
     const fleet = await openWith(strictTerms);
     breakOnTarget(fleet, 'probe');
     expect(await fleet.ends(fleet.migrate('c1/n1'))).toBe('rolled-back');
@@ -35,9 +35,9 @@ describe('a node that fails on its target [AVAIL-3]', () => {
   });
 
   test.each([
-    ['that has switched that off', choosing({ undoFailedStart: false })],
+    ['with undoFailedStart off', choosing({ undoFailedStart: false })],
     ['of an earlier release', earlierTerms],
-  ])('waits in a single migration %s', async (_, terms) => {
+  ])('a failed node is not rolled back by a single migration %s', async (_, terms) => {
     const fleet = await openWith(terms);
     breakOnTarget(fleet, 'probe');
     await fleet.waits(fleet.migrate('c1/n1'), 'failed');
@@ -48,9 +48,9 @@ describe('a node that fails on its target [AVAIL-3]', () => {
   test.each([
     ['cluster', 'no setting', strictTerms, {}, ['c1/n1']],
     ['fleet', 'no setting', strictTerms, {}, ['c1/n1']],
-    ['cluster', 'it switched off', strictTerms, { undoFailedStart: false }, []],
+    ['cluster', 'undoFailedStart off', strictTerms, { undoFailedStart: false }, []],
     ['fleet', 'the terms of an earlier release', earlierTerms, {}, []],
-  ] as const)('in a %s with %s', async (scope, _, terms, policy, rolledBack) => {
+  ] as const)('a %s with %s may undo a bad start', async (scope, _, terms, policy, rolledBack) => {
     const fleet = await openWith(terms, policy);
     breakOnTarget(fleet, 'start');
     fleet.rollOut(scope);
@@ -64,7 +64,7 @@ describe('a node that fails on its target [AVAIL-3]', () => {
     ['cluster', 'a resume', strictTerms, ['c1/n1']],
     ['fleet', 'a resume', strictTerms, ['c1/n1']],
   ] as const)(
-    'in a lost %s is treated after %s as before [OPS-16]',
+    'a lost %s that is continued by %s keeps its original setting for undoing a failed start [OPS-16]',
     async (scope, by, terms, undone) => {
       const fleet = await openWith(terms, { approval: 'per-cluster' });
       const run = fleet.rollOut(scope);
@@ -87,7 +87,7 @@ test.each([
   ['unless that is switched off', choosing({ rescue: false }), true],
   ['unless an earlier release has begun it', earlierTerms, true],
   ['unless it is paused', strictTerms, true],
-])('a single migration that is lost is rescued %s [AVAIL-6]', async (how, terms, staysDown) => {
+])('the node of a lost migration is restarted %s [AVAIL-6]', async (how, terms, staysDown) => {
   const fleet = await openWith(terms);
   const run = fleet.migrate('c1/n1');
   await fleet.after('c1/n1 stop');

@@ -13,7 +13,7 @@ const watch = 'schedule/weekly';
 interface Due {
   readonly overlap: 'skip' | 'buffer-one';
   readonly lateMs?: number;
-  /** The previous run has ended so long after this one was due. */
+  /** How long after this run was due the previous run ended. */
   readonly busyMs?: number;
   readonly lastFailure?: object;
 }
@@ -51,7 +51,7 @@ describe('a schedule’s run [OPS-13]', () => {
     [{ overlap: 'buffer-one', lateMs, busyMs: 0 }, 'began'],
     [{ overlap: 'buffer-one', lateMs, busyMs: -1 }, 'missed'],
     [{ overlap: 'buffer-one', lateMs, lastFailure: {} }, 'began'],
-  ])('with %j is listed as %s', async (due, state) => {
+  ])('a scheduled run that is due with %j is listed as %s', async (due, state) => {
     const fleet = await openFleet(unapproved);
     becomeDue(fleet, due);
     await expectRun(fleet, state);
@@ -62,7 +62,7 @@ describe('a schedule’s run [OPS-13]', () => {
   test.for([
     [null, 'skipped'],
     ['c1', 'began'],
-  ] as const)('during a freeze of cluster %s is %s [OPS-21]', async ([cluster, state]) => {
+  ] as const)('with a freeze of cluster %s, a due run is %s [OPS-21]', async ([cluster, state]) => {
     const fleet = await openFleet({ ...unapproved, clusters: 2 });
     new Freezing(fleet.world, fleet.control).create({ cluster });
     becomeDue(fleet, { overlap: 'buffer-one' });
@@ -86,7 +86,7 @@ describe('a schedule’s run [OPS-13]', () => {
     ['fleet/prod', 'stop lift', 'began'],
     ['fleet/prod', 'stop abandon', 'began'],
   ] as const)(
-    'after a lost rollout whose %s had "%s" is %s [OPS-20]',
+    'if a rollout is lost after %s got "%s", the next scheduled run is listed as %s [OPS-20]',
     async ([name, requests, state]) => {
       const fleet = await openFleet({ finalize: 'manual' });
       fleet.rollOut('fleet');
@@ -101,7 +101,7 @@ describe('a schedule’s run [OPS-13]', () => {
     },
   );
 
-  test('is skipped beside another rollout', async () => {
+  test('with overlap "skip", a scheduled run is skipped while another rollout of its fleet is running', async () => {
     const fleet = await openFleet(unapproved);
     fleet.rollOut('fleet');
     expect(await fleet.ends(becomeDue(fleet, { overlap: 'skip' }))).toBe('skipped');
@@ -110,19 +110,19 @@ describe('a schedule’s run [OPS-13]', () => {
 
   test.each<[string, string, (fleet: ScriptedFleet) => unknown]>([
     ['nothing else happens', 'began', () => {}],
-    ['Temporal pauses it', 'dropped', ({ control }) => (control.schedule.state.paused = true)],
+    ['the schedule pauses', 'dropped', ({ control }) => (control.schedule.state.paused = true)],
     [
-      'it is created anew',
+      'the schedule is recreated',
       'dropped',
       ({ control, world }) => (control.schedule.info.createdAt = new Date(world.nowMs)),
     ],
     [
-      'it is paused and resumed',
+      'the schedule is paused and resumed',
       'dropped',
       (fleet) =>
         fleet.request('run', 'scheduleStopped', { how: 'paused', atMs: fleet.world.nowMs }),
     ],
-  ])('that waits for another rollout, while %s, is listed as %s', async (_, state, meanwhile) => {
+  ])('if %s while a scheduled run waits, the run is listed as %s', async (_, state, meanwhile) => {
     const fleet = await openFleet(unapproved);
     const other = fleet.rollOut('fleet');
     fleet.server.suggestContinueAsNew(becomeDue(fleet, { overlap: 'buffer-one' }));
@@ -135,7 +135,7 @@ describe('a schedule’s run [OPS-13]', () => {
     expect(fleet.server.isRunning(other)).toBe(state === 'began');
   });
 
-  test('that Temporal has missed is notified once', async () => {
+  test('a scheduled run that Temporal has missed is notified once', async () => {
     const fleet = await openFleet();
     fleet.control.schedule.info.numActionsMissedCatchupWindow = 1;
     const args = [{ schedule: 'weekly' }];
@@ -154,7 +154,7 @@ describe('a plan', () => {
     ['staged', 'restart', 0],
     ['binary', 'hold', 0],
   ] as const)(
-    'of shape %s with atWindowEnd %s warns of %i long stops',
+    'a plan of shape %s with atWindowEnd %s warns that %i nodes may stay down until the next window',
     async (shape, atWindowEnd, count) => {
       const fleet = await openFleet({ shape, atWindowEnd, windows, order: ['n2'] });
       const plan = await fleet.ask('planCluster', fleet.rollouts[0]);
@@ -164,7 +164,7 @@ describe('a plan', () => {
     },
   );
 
-  test('names a member in transition, and a machine that does not answer', async () => {
+  test('a plan names a member that is being migrated, and a machine that does not answer', async () => {
     const fleet = await openFleet();
     await fleet.waits(fleet.migrate('c1/n2', { approval: 'manual' }), 'approval');
     expect(

@@ -42,7 +42,7 @@ export class ScriptedFleet implements AgentObserver {
   readonly steps: string[] = [];
   /** The decisions that the next single migration ends, as `--from-record --lift` does. */
   lifts: readonly string[] = [];
-  /** The terms of the runs that it starts from now on. */
+  /** The terms of the runs that are started from now on. */
   terms: SiteTerms = warningTerms;
   readonly #audit: AuditEntry[] = [];
   readonly rollouts: readonly ClusterRollout[];
@@ -62,7 +62,7 @@ export class ScriptedFleet implements AgentObserver {
     this.control.onAudit = (entry) => this.#audit.push(entry);
   }
 
-  /** As `cluster/c1 failed`. */
+  /** The notifications so far, each in the form `cluster/c1 failed`. */
   get notified(): string[] {
     return this.control.notifications.map(({ subject, kind }) => `${subject} ${kind}`);
   }
@@ -242,7 +242,7 @@ export class ScriptedFleet implements AgentObserver {
     if (world.violation !== null) throw new Error(Object.values(world.violation).join(': '));
   }
 
-  /** A test may replace it. */
+  /** A test may replace this callback. */
   beforeTask: AgentObserver['beforeTask'] = () => {};
 
   afterTask(node: RaftNode, { name }: ActivityTask, answer: unknown): void {

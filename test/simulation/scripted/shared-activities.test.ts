@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { minuteMs, openFleet } from './open-fleet.ts';
 
-test('a pause during the stop holds the fence, and each step is still shown [OPS-3]', async () => {
+test('when steps share an activity, a pause during the stop still blocks the fence, and the timeline shows each step [OPS-3]', async () => {
   const fleet = await openFleet();
   Object.assign(fleet.agents, { sharesActivities: true, hookMs: 10_000 });
   const activities: string[] = [];

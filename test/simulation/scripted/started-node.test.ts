@@ -1,4 +1,4 @@
-/** What a run makes of the agent's look at a started node. */
+/** How a run uses the agent's check of a started node. */
 import { expect, test } from 'vitest';
 
 import type { StepAnswer } from '../../../activities/contract.ts';
@@ -25,7 +25,7 @@ const unseen = (fleet: ScriptedFleet): string[] =>
     check === 'node seen' ? measured : [],
   );
 
-test('no status says that the node runs until something shows it [SITE-18] [SITE-19]', async () => {
+test('the status of a soak does not claim that the node runs until the agent has evidence of it [SITE-18] [SITE-19]', async () => {
   const fleet = await openFleet();
   probesSee(fleet, 'nothing');
   const reason = await fleet.waits(
@@ -41,7 +41,7 @@ test('no status says that the node runs until something shows it [SITE-18] [SITE
   expect(unseen(fleet)).toEqual([]);
 });
 
-test('a resumed run takes what the agent has seen from the record [SITE-18]', async () => {
+test('a resumed migration learns from the record that the agent has not seen the node run [SITE-18]', async () => {
   const fleet = await openFleet();
   const policy = { soakSeconds: 3600 };
   await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
@@ -55,7 +55,7 @@ test('a resumed run takes what the agent has seen from the record [SITE-18]', as
   expect(reason).toContain('nothing shows that the node runs');
 });
 
-test('the status of a rollback says what the agent has not seen [SITE-18]', async () => {
+test('after a rollback, the status warns if the agent could not confirm which copy the node runs on [SITE-18]', async () => {
   const fleet = await openFleet();
   probesSee(fleet, 'node');
   expect(await fleet.waits(fleet.migrate('c1/n1'), 'finalize')).toContain('cannot see');
@@ -64,7 +64,7 @@ test('the status of a rollback says what the agent has not seen [SITE-18]', asyn
   expect(unseen(fleet)).toEqual([expect.stringContaining('on the intended copy')]);
 });
 
-test('a node that was stopped for its wrong state waits for an operator, who is notified [SITE-18]', async () => {
+test('a node that the agent stopped for starting with the wrong state stays down until an operator resumes, and one notification is sent [SITE-18]', async () => {
   const fleet = await openFleet();
   const starts = answering(fleet, /^start(-back)?$/, refusingOnce('start.wrong-state'));
   await fleet.waits(fleet.migrate('c1/n1', { finalize: 'auto' }), 'failed');

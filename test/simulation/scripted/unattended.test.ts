@@ -23,7 +23,7 @@ async function withServerDown(policy: Plan['policy'] = { undoFailedStart: true }
 
 describe('a server that its rollback could not start', () => {
   test.for([{ undoFailedStart: true }, { onFailure: 'rollback-cluster' }] as const)(
-    'comes back with its seal under %j, and the rollout waits [AVAIL-3] [AVAIL-7] [OPS-18]',
+    'with %j, a rollback retries a failed start with backoff until the server’s seal is back, and the rollout then waits for a resume [AVAIL-3] [AVAIL-7] [OPS-18]',
     async (policy) => {
       const { fleet, servers, run, n1, starts } = await withServerDown(policy);
       const { length } = starts();
@@ -59,7 +59,7 @@ describe('a server that its rollback could not start', () => {
   );
 
   test.for(['replica/c1/n1', 'cluster/c1', 'fleet/prod'])(
-    'is not started while %s is paused [AVAIL-3]',
+    'a rollback does not retry a server’s failed start while %s is paused [AVAIL-3]',
     async (paused) => {
       const { fleet, servers, run, n1, starts } = await withServerDown();
       await fleet.request(paused, 'pause');
@@ -76,7 +76,7 @@ describe('a server that its rollback could not start', () => {
     },
   );
 
-  test('is not started once its files have changed [AVAIL-3] [AVAIL-4]', async () => {
+  test('a rollback stops retrying a server’s failed start once the server’s files have changed [AVAIL-3] [AVAIL-4]', async () => {
     const { fleet, servers, run, n1, starts } = await withServerDown();
     await fleet.during(n1.directory.put('notes', 10));
     const { length } = starts();
@@ -99,7 +99,7 @@ describe('a server that its rollback could not start', () => {
   });
 
   test.for([0, 10])(
-    'ends its rollback if an operator starts it after a repair of %i minutes [AVAIL-3]',
+    'a rollback with a failed start finishes if an operator starts the server after a repair of %i minutes [AVAIL-3]',
     async (minutes) => {
       const { fleet, servers, n1, starts } = await withServerDown();
       await fleet.during(n1.directory.put('notes', 10));
@@ -125,7 +125,7 @@ test('a start that fails before any rollback is left to the operator [AVAIL-3]',
 });
 
 test.for(['migration', 'fleet'] as const)(
-  'a stop that takes too long in a %s is notified once, and so is its end [OPS-18]',
+  'a node that stays down too long in a %s is notified once, and so is its return [OPS-18]',
   async (scope) => {
     const fleet = await openFleet();
     fleet.beforeTask = (node, { name }): void => {
@@ -161,7 +161,7 @@ describe('a soaking server that is out of its group', () => {
     return { fleet, run };
   }
 
-  test('is given up after the policy’s time if it has a successor [ROLL-9]', async () => {
+  test('a soaking server that another has replaced in its group is given up after skipReplacedAfterSeconds [ROLL-9]', async () => {
     const { fleet, run } = await afterLoss(replaced);
     expect(fleet.status('cluster/c1')?.waiting?.remedy).toMatch(
       /gives n2 up .* after .* 00:3\d UTC/,
@@ -181,7 +181,7 @@ describe('a soaking server that is out of its group', () => {
     ['its successor is not healthy', { ...replaced, hasSickSuccessor: true }, {}],
     ['its agent answers', replaced, { isSilent: false }],
     ['the policy does not say so', replaced, { isSet: false }],
-  ] as const)('is kept if %s [ROLL-9]', async ([, fate, how]) => {
+  ] as const)('a lost server is not given up if %s [ROLL-9]', async ([, fate, how]) => {
     const { fleet } = await afterLoss(fate, how);
     await fleet.pass(60 * minuteMs);
     expect([fleet.did('finalize'), fleet.audited('cluster/c1').includes('skip')]).toEqual([
@@ -190,7 +190,7 @@ describe('a soaking server that is out of its group', () => {
     ]);
   });
 
-  test('is kept while the rollout is paused [ROLL-9]', async () => {
+  test('a replaced server is not given up while the rollout is paused [ROLL-9]', async () => {
     const { fleet, run } = await afterLoss(replaced);
     await fleet.request(run, 'pause');
     await fleet.pass(60 * minuteMs);

@@ -13,7 +13,7 @@ import type { Server } from '../temporal/server.ts';
 
 export const fleetId = 'fleet/prod';
 
-/** The server that was struck, and what only a person can know of it or do to it. */
+/** The server that a fault has hit, and what only a person can know about it or do to it. */
 export interface Site {
   readonly agents: Agents;
   readonly victim: RaftNode;

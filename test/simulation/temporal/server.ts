@@ -37,9 +37,9 @@ export class Server implements ServerOfRun {
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
   onUpdate: (workflowId: string, message: Message) => void = () => {};
-  /** Until then no workflow's code runs. */
+  /** No workflow code runs until this time. */
   workerDownUntilMs = 0;
-  /** How much later than that a workflow gets its first task. */
+  /** How long after the worker's return a workflow gets its first task. */
   wakesAfterMs: (workflowId: string) => number = () => 0;
   /** Counts the starts of runs. */
   starts = 0;
@@ -58,7 +58,7 @@ export class Server implements ServerOfRun {
   /** Signals and starts that are on their way. */
   inFlight = 0;
   readonly #memos = new Map<string, StartOptions['memo']>();
-  /** The newest of each id. */
+  /** The newest run of each workflow id. */
   readonly #runs = new Map<string, WorkflowRun>();
   #ids = 0;
 
@@ -95,7 +95,7 @@ export class Server implements ServerOfRun {
     return [...this.#runs.keys()].filter((workflowId) => this.isRunning(workflowId));
   }
 
-  /** The way of one message. */
+  /** Waits for the travel time of one message. */
   async travel(delayMs = this.latencyMs()): Promise<void> {
     this.inFlight += 1;
     await this.world.sleep(delayMs);
@@ -186,14 +186,14 @@ export class Server implements ServerOfRun {
     this.runOf(workflowId)?.close({ as: 'terminated' });
   }
 
-  /** As when the server comes back with an empty database. */
+  /** Loses all runs, as a server does that comes back with an empty database. */
   loseAll(): void {
     for (const workflowId of this.runningIds()) this.terminate(workflowId);
     this.#runs.clear();
     this.#memos.clear();
   }
 
-  /** As when its history has grown long. */
+  /** Suggests a continue-as-new, as the server does when a history has grown long. */
   suggestContinueAsNew(workflowId: string): void {
     const run = this.runOf(workflowId);
     run?.activate(0, () => (run.info.continueAsNewSuggested = true));
