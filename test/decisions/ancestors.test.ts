@@ -39,7 +39,7 @@ test.for<[Partial<StateOutline>, boolean]>([
     expect(isAncestor(forward, { ...state, ...changed }, 'target')).toBe(expected);
 });
 
-test('a copy whose state mixes the fields of two recorded states is not a known ancestor', () => {
+test('a copy that mixes the fields of two recorded states is not accepted as an earlier state of the kept copy', () => {
   expect(isAncestor(forward, { ...copied, term: 4n, vote: 'n2' }, 'target')).toBe(false);
 });
 

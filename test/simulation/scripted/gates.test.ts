@@ -279,7 +279,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     expect(fleet.control.reports.get(cluster)?.reason).toContain('failed 3 times in the soak');
   });
 
-  test('an automatic finalize whose own gate passes at last still waits if the soak gate has no answer by then', async () => {
+  test('an automatic finalize waits while the soak gate has no answer, even after the gate before finalize has passed', async () => {
     const { fleet, says } = await open({ gates: { soak: ['a'], beforeFinalize: ['b'] } });
     says['b'] = 'fail';
     await fleet.waits(fleet.rollOut('cluster'), 'gate');

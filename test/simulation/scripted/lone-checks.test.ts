@@ -71,7 +71,7 @@ describe('a plan', () => {
     [2, undefined],
     [3, { stopLeader: false }],
   ])(
-    'with smallGroup and %d members, a plan asks the preflight to check the leadership transfer with %j',
+    'with smallGroup, a plan checks the leadership transfer only if the group has over two members (%d members: %j)',
     async (size, transfer) => {
       const rollout = openRollout();
       await plan(rollout, { smallGroup: true }, size);
