@@ -35,7 +35,7 @@ export interface ReplicaDirectory {
   readonly control: string;
   /** The holds behind the pause in `control`, with their authors. */
   readonly holds: string;
-  /** The time of the last contact with the workflow, if the policy enables a rescue. */
+  /** The workflow's last keep-alive, if the policy enables a rescue. */
   readonly contact: string;
   /** Why the last attempt of a rescue has failed. */
   readonly failedRescue: string;
