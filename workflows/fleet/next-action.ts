@@ -49,7 +49,7 @@ import {
   type FleetState,
 } from './state.ts';
 
-/** See actions.ts. */
+/** The actions of a fleet's rollout, which actions.ts carries out. */
 export interface FleetActions {
   /** Waits for a request, a report or the given time. */
   wait: { readonly untilMs?: number };
@@ -59,10 +59,10 @@ export interface FleetActions {
   adopt: { readonly from: number };
   /** As `adopt`, for clusters whose workflows have stopped without a recorded result. */
   'adopt-lost': { readonly from: number };
-  /** Records results. */
+  /** Writes the results of the ended clusters to the store. */
   record: object;
   'read-clusters': { readonly from: number };
-  /** Reads the machines of the cluster at this position, and of some before it. */
+  /** Reads the machines of the cluster at this position, and of some clusters before it. */
   'read-machines': { readonly position: number };
   'read-window': object;
   /** Checks whether the workflows of silent clusters are still running. */
@@ -75,7 +75,7 @@ export interface FleetActions {
   retry: { readonly clusters: readonly string[] };
   /** Restarts or resumes clusters without a slot, only to bring a stopped member back. */
   restart: { readonly clusters: readonly string[] };
-  /** Gives a slot to clusters that wait for one. */
+  /** Gives a slot to each of these waiting clusters. */
   'begin-second-step': { readonly clusters: readonly string[] };
   'begin-wave': { readonly wave: PlannedWave; readonly number: number };
   begin: { readonly clusters: readonly Candidate[] };
@@ -95,7 +95,10 @@ const foreignMs = 30_000;
 
 /** A cluster that has refused to finalize gets the order again after this time. */
 const refusedMs = 10 * 60_000;
-/** Candidates that are read ahead, since some are skipped while their machines are busy. */
+/**
+ * The number of candidates that are read ahead, because some are passed over while their machines
+ * are busy.
+ */
 const lookahead = 100;
 
 export function nextAction(state: FleetState, nowMs: number): FleetAction {
@@ -111,7 +114,10 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
   );
 }
 
-/** Runs first, because what an earlier run has done counts against every limit. */
+/**
+ * This rule runs first, because the clusters that an earlier run has begun count against every
+ * limit.
+ */
 function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   if (state.endings.length > 0) return { do: 'record' };
   const { opening } = state;
@@ -124,7 +130,10 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   return isUnheard && nowMs < opening.settledMs ? { do: 'wait', untilMs: opening.settledMs } : null;
 }
 
-/** Finds the clusters whose workflows were lost with the fleet's. One may have a node down. */
+/**
+ * Finds the clusters whose workflows were lost together with the fleet's workflow. Such a cluster
+ * may have a node down.
+ */
 function toAdoptLost({ opening }: FleetState): FleetAction | null {
   const from = opening.is === 'adopted' ? opening.lostFrom : null;
   return from === null ? null : { do: 'adopt-lost', from };
@@ -183,14 +192,15 @@ function toSkipFrozen(state: FleetState, nowMs: number): FleetAction | null {
   const overdue = passedOver(state, nowMs).filter(
     ({ freeze }) => nowMs >= skipFrozenMs(state, freeze.id),
   );
-  // Their results are recorded at once, and Temporal limits a workflow's pending activities.
+  // Skip a limited number at a time, because the results are recorded in parallel, and Temporal
+  // limits a workflow's pending activities.
   return overdue.length === 0 ? null : { do: 'skip-frozen', clusters: overdue.slice(0, lookahead) };
 }
 
 /**
  * Restarts lost clusters that may have a node down (AVAIL-5) or that were soaking, regardless of
- * any limit. Such a cluster counts as in progress until its members serve. It needs a slot before
- * it stops another.
+ * any limit. Such a cluster counts as in progress until its members serve. The cluster needs a slot
+ * before it stops another member.
  */
 function toRestart(state: FleetState): FleetAction | null {
   const lost = clustersAt(state, 'failed').filter(
@@ -212,7 +222,7 @@ function toResumeDown(state: FleetState): FleetAction | null {
 
 function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
-  // The member of a cluster whose workflow is gone still moves, so that cluster keeps its slots.
+  // A member keeps moving after its cluster's workflow is gone, so that cluster keeps its slots.
   const lostFirst = failed.toSorted((a, b) => b.lost - a.lost);
   const again = whoBegins(lostFirst, slotsOf(state));
   if (again.length === 0) return toResumeDown(state);
@@ -220,8 +230,9 @@ function toRetry(state: FleetState): FleetAction | null {
 }
 
 /**
- * A cluster that soaks is handed over without its machines (clusters.ts), so it would fit any slot.
- * They are read when it is chosen, and then the choice is made again.
+ * Reads the machines of a chosen cluster if they are unknown. A continue-as-new drops the machines
+ * of a soaking cluster (clusters.ts), so that cluster would fit any slot. The choice is made again
+ * once the machines are known.
  */
 function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): FleetAction | null {
   const unknown = chosen.find(({ hosts }) => hosts.length === 0);
@@ -235,7 +246,8 @@ function toRollBack(state: FleetState): FleetAction | null {
   const open = clustersAt(state, 'under-way', 'between-steps', 'failed', 'soaking', 'soaked');
   const going = open.filter(({ rollingBack, standing }) => rollingBack && standing !== 'failed');
   const limits = { ...state.request.policy.concurrency, soaking: null };
-  // A member continues its rollback without its cluster's workflow, and needs the slots for it.
+  // A member continues its rollback without its cluster's workflow, and still needs the cluster's
+  // slots.
   const keepsSlots = ({ rollingBack, absent }: FleetCluster): number =>
     Number(rollingBack && absent);
   const isUrgent = ({ standing, mayBeDown }: FleetCluster): number =>
@@ -254,7 +266,7 @@ function toRollBack(state: FleetState): FleetAction | null {
   return toReadMachines(state, chosen) ?? { do: 'roll-back', clusters };
 }
 
-/** Where the policy says so, a wave is finalized once all of it has soaked. */
+/** With `finalize: per-wave`, finalizes a wave once all its clusters have soaked. */
 function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
   // The target may have caused the failures, and then the clusters that have soaked need their
@@ -268,7 +280,7 @@ function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   const waves = wavesOf(state);
   const passed = (isCutShort ? waves[number] : undefined) ?? waves[number - 1];
   if (passed === undefined) return null;
-  // A cluster that failed and was repaired later follows its wave.
+  // A cluster that failed and was repaired later is finalized after the rest of its wave.
   const due = clustersAt(state, 'soaked').filter(
     (one) => one.position < passed.to && (!one.finalizes || nowMs >= finalizeAgainMs(one)),
   );
@@ -304,7 +316,7 @@ function toTakeFirstStep(state: FleetState, nowMs: number): FleetAction | null {
   const { candidates, nextPage } = state.queue;
   const freezeOf = freezeFinder(state, nowMs);
   const free = candidates.filter((one) => freezeOf(one) === undefined);
-  // Frozen clusters must not hide the rest of their wave.
+  // Read more candidates, so that frozen clusters do not hide the rest of their wave.
   if (nextPage !== null && (nextPage < wave.to ? free : candidates).length < lookahead) {
     return { do: 'read-clusters', from: nextPage };
   }
@@ -326,7 +338,7 @@ function slotsOf(state: FleetState): Slots {
   return new Slots(state.request.policy.concurrency, { underWay, soaking });
 }
 
-/** When the next action may change even without any news. */
+/** The next time at which the next action may change even without any news. */
 export function alarmMs(state: FleetState, nowMs: number): number {
   const times = [
     deadlineMsOf(state),

@@ -75,7 +75,7 @@ export interface FleetRun {
   readonly log: FleetLog;
 }
 
-/** These move nothing forward, so they do not wait for the audit log. */
+/** These requests move no cluster forward, so they do not wait for the audit log. */
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
@@ -92,7 +92,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
     apply: (state, { clusters = [], ends = [], ...given }) => {
       const wasHeld = isHeld(state);
-      // A cluster may be rolled back again in the same words, so its id must stay usable.
+      // Lift only holds. A cluster's later rollback with the same author and reason gets the same
+      // id, so that id must stay usable.
       const holds = idsOf(runHolds(state)).filter((id) => ends.includes(id));
       takeDecisions(state, liftOf(state.subject, holds, given), () => {
         if (isHeld(state)) return;
@@ -201,7 +202,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       require(state, isOpen, 'roll back', 'it must not be rolling back');
     },
     apply: (state, given) => {
-      // Two requests pass the check if the first one still waits for the audit log.
+      // Two requests can both pass the check while the first is still waiting for the audit log.
       if (rollbackOf(state) !== null) return;
       takeDecisions(state, [decisionOf('rolled-back', state.subject, given)]);
       for (const member of state.clusters) member.finalize = undefined;
@@ -233,7 +234,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   },
 };
 
-/** Applies a request whose audit line is durable, or need not be. */
+/** Applies a request whose audit line is durable, or that does not have to wait for its line. */
 export function applyLogged(state: FleetState, request: PendingRequest<FleetRequests>): void {
   if (request.name === 'complete' && !haveReported(state)) postpone(state, request);
   else applyRequest(state, fleetRequests, request);
@@ -277,7 +278,8 @@ function signalsOf({ state, rollouts }: FleetRun): SignalHandler[] {
 /** @param isStored whether the control store has the present decisions */
 export function serveFleet(run: FleetRun, isStored = () => true): void {
   const { state, log } = run;
-  // These requests are newer than what the store has.
+  // These requests are newer than the stored state, so they are applied after the store has been
+  // read.
   if (!needsStore(state)) repeatRequests(state, log);
   serveSignals(state, signalsOf(run), () => cancelFleet(state, log));
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
@@ -324,7 +326,7 @@ async function requireListed(state: FleetState, name: string): Promise<void> {
   refuseIn(state, `skip ${name} in`, 'the cluster must be part of the rollout', 'not');
 }
 
-/** Records the current wave or holds in the request, because it takes effect later. */
+/** Records the current wave or holds in the request, because the request takes effect later. */
 function withArrivalState(
   state: FleetState,
   request: PendingRequest<FleetRequests>,
@@ -335,7 +337,9 @@ function withArrivalState(
   return { name, given: { ...given, ends: endedBy(state, given, undoableRollbacks(state)) } };
 }
 
-/** The wave that an approval arriving now applies to, and whether that was approved already. */
+/**
+ * The wave that an approval arriving now applies to, and whether that wave was approved already.
+ */
 function approvalOf(state: FleetState): FleetRequests['approve'] {
   const wave = waveToApprove(state);
   return { wave, isRepeated: !lacksApproval(state, wave) };
@@ -389,7 +393,7 @@ function resume(state: FleetState, wasHeld: boolean): void {
   }
 }
 
-/** Whether this rollout is not migrating any of its members now. */
+/** Whether this rollout is currently migrating none of the cluster's members. */
 function isIdle({ standing }: FleetCluster): boolean {
   return ['failed', 'foreign', 'between-steps'].includes(standing);
 }

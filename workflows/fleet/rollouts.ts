@@ -39,7 +39,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   /** How often this run has started each cluster's workflow. */
   readonly #starts = new WeakMap<FleetCluster, number>();
 
-  /** Starts the cluster's rollout, or finds the one that runs. */
+  /** Starts the cluster's rollout, or finds the rollout that is already running. */
   async start(member: FleetCluster, { needsSlot = false } = {}): Promise<void> {
     const { state } = this;
     const { request } = state;
@@ -80,7 +80,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
         cancellationType: 'ABANDON',
         workflowIdReusePolicy: 'ALLOW_DUPLICATE',
       });
-    // It gets no orders until it is known which rollout it belongs to.
+    // The cluster gets no orders until the fleet knows which rollout the running workflow belongs
+    // to.
     const isOthers = () => void (member.standing = 'foreign');
     const child = await this.startOrFind(workflowId, start, isOthers);
     if (child === null) return this.#find(member);
@@ -89,8 +90,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   }
 
   /**
-   * Finds out from its memo which rollout is already running for the cluster, and coordinates that
-   * rollout if it is this fleet's.
+   * Reads the workflow's memo to find out which rollout is already running for the cluster, and
+   * coordinates that rollout if it belongs to this fleet.
    */
   async #find(member: FleetCluster): Promise<void> {
     const { state } = this;
@@ -111,7 +112,10 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
-  /** Makes the clusters report to this fleet, now and from now on, under its current requests. */
+  /**
+   * Makes the clusters report to this fleet from now on, and sends them the fleet's current
+   * approval and throttle.
+   */
   async coordinate(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const coordinator = fleetWorkflowId(state.request.fleet);
@@ -158,7 +162,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     await this.coordinate(silent);
   }
 
-  /** The status of their workflows on the server. */
+  /** Asks Temporal for the status of the clusters' workflows. */
   async describe(members: readonly { readonly cluster: string }[]): Promise<RunAnswer[]> {
     const answers: RunAnswer[] = [];
     const { fleet, rolloutId, snapshot } = this.state.request;
@@ -196,7 +200,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const known = clusterNamed(state, to);
     const starts = known && this.#starts.get(known);
     const isThere = await this.outbox.inTurn(workflowId, async () => {
-      // It has turned out meanwhile that another rollout has the cluster.
+      // In the meantime, the fleet has learned that another rollout owns the cluster.
       if (clusterNamed(state, to)?.standing === 'foreign') return true;
       return this.outbox.deliver(workflowId, clusterOrderSignal, sent);
     });
@@ -214,7 +218,10 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
-  /** Sends its wave's approval, and a throttle that its start has lacked. */
+  /**
+   * Sends the cluster its wave's approval, and the throttle if the cluster's start did not carry
+   * it.
+   */
   #catchUp(member: FleetCluster, sentLimit: number | null): void {
     const { state } = this;
     const { request } = state;

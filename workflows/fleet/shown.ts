@@ -1,4 +1,4 @@
-/** What a fleet's status, its notifications and Temporal's lists show. */
+/** Publishes a fleet's state in its status, its notifications and Temporal's lists. */
 import { condition } from '@temporalio/workflow';
 
 import { fleetWorkflowId } from '../../core/ids.ts';
@@ -14,7 +14,10 @@ import type { FleetLog } from './requests.ts';
 import { clustersAt, shownWave, waveNumber, wavesOf, type FleetState } from './state.ts';
 import { stageOf, waitingOf } from './status.ts';
 
-/** The loop cannot show that the pinned configuration is missing, because it waits for it. */
+/**
+ * Shows that the pinned configuration is missing. The main loop cannot do so, because it is blocked
+ * while it waits for that configuration.
+ */
 export async function showMissing(state: FleetState, log: FleetLog): Promise<never> {
   for (;;) {
     await condition(() => state.log.missing !== undefined);
@@ -28,8 +31,8 @@ function isFinalizeOrdered(state: FleetState): boolean {
 }
 
 /**
- * Whether a finalize must be requested again, although no cluster says so any more. A refusal
- * withdraws the request, and a cluster forgets its refusal when a member is skipped.
+ * Whether a finalize must be requested again, although no cluster reports a refusal any more. A
+ * refusal withdraws the request, and a cluster forgets its refusal when a member is skipped.
  */
 function isRefusalOver(state: FleetState): boolean {
   const { waiting, clusters } = state;
@@ -38,7 +41,7 @@ function isRefusalOver(state: FleetState): boolean {
   return !clusters.some(({ hasRefused }) => hasRefused) && !isFinalizeOrdered(state);
 }
 
-/** Sends one notification for each wait. */
+/** Updates the wait that the status shows, and sends one notification for each wait. */
 export function show(state: FleetState, log: FleetLog, nowMs: number): void {
   noteWave(state, 'reached', shownWave(state));
   const waiting = waitingOf(state, nowMs);
@@ -74,7 +77,10 @@ export function showFleet(state: FleetState): () => boolean {
   return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });
 }
 
-/** A cluster may fail while others continue, and a list must not call that "in progress". */
+/**
+ * The fleet's state in Temporal's lists. A cluster may fail while others continue, and a list must
+ * not show such a fleet as "in progress".
+ */
 function listedState(state: FleetState): string {
   const { waiting, outcome, clusters } = state;
   const isCalm = outcome === null && waitRuleOf(waiting?.kind).person === 'never';

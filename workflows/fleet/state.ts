@@ -41,11 +41,11 @@ export interface FleetRequests {
     /** Migrates these clusters again, although a person has rolled them back. */
     readonly clusters?: readonly string[];
   };
-  /** Starts the workflow of this cluster again, if it has none. */
+  /** Restarts this cluster's workflow if it is not running. */
   continuePart: { readonly part: string } & Pick<Lifting, 'lift'>;
   /** Lets the next wave begin. */
   approve: {
-    /** No wave was waiting when it was requested. */
+    /** No wave was waiting when the approval was requested. */
     readonly isRepeated?: boolean;
     /** The wave that was waiting. */
     readonly wave?: number;
@@ -82,7 +82,7 @@ export type Opening =
     };
 
 export class FleetState {
-  /** Its workflow id. */
+  /** The fleet's workflow id. */
   readonly subject: string;
   readonly request: MigrateFleetRequest;
   startedMs: number;
@@ -95,25 +95,25 @@ export class FleetState {
   outcome: RolloutOutcome | null = null;
   news = 0;
 
-  /** Changed in decisions.ts. */
+  /** Only decisions.ts changes the ledger. */
   decisions: Ledger = [];
 
-  // Changed in parts/.
+  // Only the files in parts/ change the following fields.
   readonly controls: Readonly<Controls>;
   readonly queue: Readonly<Queue> = new Queue();
   readonly waves: Readonly<Waves>;
   readonly tally: Readonly<Tally> = new Tally();
 
-  /** Which of its waits have been notified (shown.ts, attention.ts). */
+  /** The waits for which a notification has been sent (shown.ts, attention.ts). */
   readonly asked: {
-    /** The end of the soak, and no cluster has moved or failed since. */
+    /** The end of the soak was notified, and no cluster has moved or failed since. */
     toFinalize: boolean;
-    /** A cluster has refused a finalize since then. */
+    /** A cluster has refused a finalize since that notification. */
     wasFinalizeRefused: boolean;
     stall?: Stall | undefined;
   } = { toFinalize: false, wasFinalizeRefused: false };
   notices: readonly Omit<Notice, 'subject'>[] = [];
-  /** What it has taken from the store about clusters that it has yet to find (checkpoint.ts). */
+  /** The stored state of the clusters that the fleet has not found yet (checkpoint.ts). */
   stored: Required<
     Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried' | 'failed'>
   > = {
@@ -124,7 +124,7 @@ export class FleetState {
     failed: {},
   };
 
-  // Changed in shared/, as in a cluster.
+  // Only the files in shared/ change the following fields, which a cluster has too.
   readonly storing: Storing = { stage: 'reading', version: 0 };
   readonly freezes = new Freezes();
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
@@ -177,7 +177,7 @@ export function isResumed({ opening }: FleetState): boolean {
   return opening.is === 'adopting' || opening.is === 'adopted';
 }
 
-/** Whether it knows every cluster that an earlier workflow has begun. */
+/** Whether the fleet has found every cluster that an earlier workflow began. */
 export function areFound({ opening }: FleetState): boolean {
   return opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
 }
@@ -207,14 +207,18 @@ export function shownWave(state: FleetState): number {
 }
 
 /**
- * The wave that an approval refers to. Once the rollout has asked for one, it can be given even if
- * {@link waveNumber} goes back. The wave still begins only after the earlier ones.
+ * The wave that an approval refers to. Once the rollout has asked for an approval, that approval
+ * can be given even if {@link waveNumber} goes back. The wave still begins only after the earlier
+ * waves.
  */
 export function waveToApprove(state: FleetState): number {
   return Math.max(state.waves.asked, waveNumber(state));
 }
 
-/** Whether the cluster's wave is approved. That it runs is no proof, since anybody may start it. */
+/**
+ * Whether the cluster's wave is approved. A running cluster does not prove an approval, because
+ * anybody may start a cluster.
+ */
 export function isWaveApproved(state: FleetState, { position }: FleetCluster): boolean {
   return wavesOf(state).some(({ to }, number) => position < to && number < state.waves.approved);
 }
@@ -274,7 +278,10 @@ export function countsOf(state: FleetState): FleetCounts {
   };
 }
 
-/** Sends an order after those before it. A rollout that is not this fleet's gets none. */
+/**
+ * Queues an order for the cluster, behind the earlier orders. A cluster that another rollout owns
+ * gets no orders.
+ */
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
@@ -284,7 +291,10 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   ];
 }
 
-/** The start of the rollout is the approval of its first wave. */
+/**
+ * Sends the cluster its wave's approval. The person who started the rollout counts as the approver
+ * of the first wave.
+ */
 export function sendApproval(state: FleetState, member: FleetCluster): void {
   const wave = wavesOf(state).findIndex(({ to }) => member.position < to);
   const onBehalfOf = state.waves.approvers[wave] ?? state.request.requestedBy;

@@ -1,9 +1,10 @@
 /**
  * Migrates many clusters: wave after wave, in a sliding window of children, within the slots of
  * machines and the failure budget. The order of clusters is that of the pinned configuration, which
- * is read page by page. Nothing is lost with this run. Clusters continue independently and report
- * to whichever run exists, and ended clusters are in the store. A new start with the same rollout
- * id continues the rollout. The loop is `untilEnd`, and next-action.ts has its decisions.
+ * is read page by page. No progress is lost if this workflow is lost. Clusters continue
+ * independently and report to whichever run exists, and ended clusters are in the store. A new
+ * start with the same rollout id continues the rollout. The loop is `untilEnd`, and next-action.ts
+ * has its decisions.
  */
 import {
   allHandlersFinished,
@@ -39,7 +40,7 @@ export async function migrateFleet(
   found?: Found,
 ): Promise<MigrateFleetResult> {
   const { cancelRequested } = CancellationScope.current();
-  // The beginning starts the loops that deliver orders, which a cancellation must not end.
+  // `begin` starts the loops that deliver orders, which a cancellation must not end.
   return CancellationScope.nonCancellable(() => {
     const { run, isStored } = begin(argument, found);
     cancelRequested.catch(() => cancelFleet(run.state, run.log));

@@ -11,7 +11,9 @@ import { withSafeguards } from '../../../core/migration/safeguards.ts';
 export class Controls {
   abandon?: Decision<'abandoned'>;
   bytesPerSecond: number | null = null;
-  /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
+  /**
+   * An operator has removed the limit. Otherwise a null `bytesPerSecond` means the policy's limit.
+   */
   isLimitRemoved = false;
   site: SiteTerms;
 
@@ -35,7 +37,10 @@ export function allowOverrides({ controls }: Whole, names: readonly Override[]):
   controls.site = addOverrides(controls, names);
 }
 
-/** A repeated start has today's safeguards, but the rollout keeps those that it began with. */
+/**
+ * Restores the safeguards that the rollout began with. A repeated start carries the current
+ * safeguards, which may differ.
+ */
 export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
   controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }

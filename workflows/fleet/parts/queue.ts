@@ -1,4 +1,4 @@
-/** How far a fleet has come in the order of its pinned configuration. */
+/** A fleet's position in the order of its pinned configuration. */
 import type { FleetCluster as Listed } from '../../../activities/contract.ts';
 
 /** A cluster that has not begun, with its position in the pinned configuration. */
@@ -12,12 +12,15 @@ export class Queue {
   /** All positions below `cursor` have begun. `ahead` lists the later positions that have begun. */
   cursor = 0;
   ahead: readonly number[] = [];
-  /** Read ahead from the pinned configuration. `nextPage` is null once all of it has been read. */
+  /**
+   * The clusters that were read ahead from the pinned configuration. `nextPage` is null once every
+   * page has been read.
+   */
   candidates: readonly Candidate[] = [];
   nextPage: number | null = 0;
-  /** Clusters begun so far. */
+  /** The number of clusters that have begun so far. */
   begun = 0;
-  /** Skipped by name before they began. */
+  /** The clusters that an operator skipped before they began. */
   skip: readonly string[] = [];
 }
 

@@ -2,14 +2,19 @@
 import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
 
 export class Waves {
-  /** The number of waves that may begin, and of those whose beginning is in the audit log. */
+  /**
+   * `approved` counts the waves that may begin. `announced` counts the waves whose beginning is in
+   * the audit log.
+   */
   approved: number;
   announced = 0;
-  /** By the number of a wave, who has approved it. */
+  /** Who approved each wave, by the wave's number. */
   approvers: Readonly<Record<string, string>> = {};
   /** The furthest wave that the status has shown; null before the first decision. */
   reached: number | null = null;
-  /** The wave whose need of an approval was notified last. The first needs none. */
+  /**
+   * The last wave for which a notification asked for approval. The first wave needs no approval.
+   */
   asked = 0;
   /** Since when each freeze, by its id, has kept clusters of this wave from beginning. */
   frozen: { readonly wave: number; readonly sinceMs: Readonly<Record<string, number>> } = {
