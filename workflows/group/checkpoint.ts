@@ -1,4 +1,7 @@
-/** A lock's checkpoint (OPS-24). The next workflow checks the holders, and answers the queue. */
+/**
+ * A lock's checkpoint (OPS-24). The next workflow checks the holders, and answers the queued
+ * requests.
+ */
 import type { LockCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { GroupState } from './next-action.ts';
 

@@ -18,9 +18,12 @@ export class GroupState {
   readonly group: string;
   holders: readonly Holder[] = [];
   queue: readonly LeaseRequest[] = [];
-  /** An earlier run was lost, so until this time the lock only learns who already holds it. */
+  /**
+   * After a run was lost, the lock makes no new grant until this time, and only learns who already
+   * holds it.
+   */
   readonly sureAtMs: number;
-  /** Why the first of the queue waits; null if the queue is empty. */
+  /** Why the first request in the queue waits; null if the queue is empty. */
   reason: string | null = null;
   /** The last response to each waiting request. */
   answered: readonly { readonly requestId: string; readonly reason: string }[] = [];
@@ -43,7 +46,7 @@ export class GroupState {
 
 export type GroupAction =
   | { readonly do: 'grant'; readonly request: LeaseRequest }
-  /** Asks holders, or their machines, whether they still need it. */
+  /** Asks the holders, or their machines, whether they still need the lock. */
   | { readonly do: 'check-holders' }
   | { readonly do: 'answer'; readonly request: LeaseRequest; readonly reason: string }
   | { readonly do: 'wait'; readonly untilMs: number }
@@ -88,8 +91,8 @@ function isAnswered(
 }
 
 /**
- * Whether the request may have the lock. An operator takes responsibility for a standalone
- * migration. `isHeld`: an earlier run has granted it.
+ * Whether the request may have the lock. A standalone migration always may, because an operator
+ * takes responsibility for it. So may a request with `isHeld`, which an earlier run has granted.
  */
 function mayHold(
   { holders, sureAtMs }: GroupState,
@@ -113,7 +116,7 @@ export function takeRequest(state: GroupState, request: LeaseRequest): void {
 
 /**
  * Keeps the lock for a member that has yet to rejoin. The member takes the place of its migration
- * at once, so that nobody gets in between.
+ * at once, so that no other request gets the lock in between.
  */
 export function takeRejoining(state: GroupState, request: LeaseRequest, nowMs: number): void {
   const isOther = ({ holder }: LeaseRequest) => holder !== request.holder;

@@ -1,7 +1,7 @@
 /**
  * The lock of a Raft group. Each requester is answered by signal, now and whenever the answer
- * changes. Nothing depends on this run, because any requester starts it again, and holders repeat
- * that they hold it.
+ * changes. Nothing depends on this run, because any requester restarts the workflow, and the
+ * holders periodically report that they hold the lock.
  */
 import { continueAsNew, setHandler, workflowInfo } from '@temporalio/workflow';
 
@@ -37,10 +37,16 @@ import {
   type Holder,
 } from './next-action.ts';
 
-/** Holders are checked when another requests the lock, then again after this, doubled each time. */
+/**
+ * The holders are checked when another migration requests the lock, and again after this delay. The
+ * delay doubles each time.
+ */
 const firstCheckMs = 15_000;
 
-/** A holder gets a signal with each check: a hundred over a day of copying. */
+/**
+ * The longest delay between checks. Each check signals the holder, which makes about a hundred
+ * signals in a day of copying.
+ */
 const longestCheckMs = 15 * 60_000;
 
 /** A member that has not rejoined is checked after a delay that grows by this step. */
@@ -136,7 +142,7 @@ async function whyRejoining({ host, agentId, replica, sinceMs }: Holder): Promis
 }
 
 /**
- * Why a holder keeps the lock. Null when its workflow is gone and nothing is at risk on its
+ * Why a holder keeps the lock. Null if the holder's workflow is gone and nothing is at risk on its
  * machine.
  */
 async function whyHeld(state: GroupState, holder: Holder): Promise<string | null> {
