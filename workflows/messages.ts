@@ -48,7 +48,7 @@ export type FleetCounts = FleetStatus['counts'];
 export type WaveStatus = FleetStatus['waves'][number];
 
 export interface WithTotals {
-  /** Those of the run's report. Absent if the control store has none. */
+  /** The totals of the run's report. Absent if the control store has no report. */
   readonly totals?: ReportTotals;
 }
 
@@ -62,7 +62,7 @@ export interface Operation extends Signed {
   readonly onBehalfOf?: string;
   /** For the audit log. Some requests require it. */
   readonly reason?: string;
-  /** When the workflow has accepted it. */
+  /** When the workflow accepted the request. */
   readonly atMs?: number;
 }
 
@@ -72,7 +72,9 @@ export interface Reasoned {
   readonly reason: string;
 }
 
-/** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
+/**
+ * Overrides these refusals from now on. The request retries nothing, so a resume usually follows.
+ */
 export interface Allowance {
   readonly allow: readonly Override[];
 }
@@ -81,12 +83,15 @@ export interface Allowance {
 export interface Lifting extends Pick<ResumeForm, 'lift'> {
   /** The caller lacks the role `approve`, and so may not undo a rollback. */
   readonly mayNotUndo?: true;
-  /** The workflow's choice, made when the request has arrived. */
+  /** The ids of the decisions to end, which the workflow chooses when the request arrives. */
   readonly ends?: readonly string[];
 }
 
 export interface Passing {
-  /** The ids of the rollout's holds under which a rollback was requested. They do not delay it. */
+  /**
+   * The ids of the rollout's holds that stood when the rollback was requested. These holds do not
+   * delay the rollback.
+   */
   readonly passes?: readonly string[];
 }
 
@@ -99,17 +104,25 @@ export interface WithAccounts {
   readonly accounts?: readonly Account[];
 }
 
-/** The response to every update. Its effect appears in the status. */
+/** The response to every update. The update's effect appears in the status. */
 export interface Accepted extends WithAccounts {
   /** Whether the request is new. False if this operation id had been seen before. */
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
-  /** The control store does not have the request yet, so it is lost if the workflow is. */
+  /**
+   * The control store does not have the request yet, so the request is lost if the workflow is
+   * lost.
+   */
   readonly isDurable?: false;
-  /** The records that the store lacks then. A client that has the store open adds them. */
+  /**
+   * If `isDurable` is false, the records that the store lacks. A client that has the store open
+   * adds them.
+   */
   readonly unstored?: Ledger;
-  /** The run that has accepted it. The client adds either id. */
+  /**
+   * The id of the run that accepted the request. The client adds either this field or `rolloutId`.
+   */
   readonly migrationId?: string;
   readonly rolloutId?: string;
   /** A resume has started a workflow for the interrupted run, or for its interrupted parent. */
@@ -123,7 +136,7 @@ export interface Accepted extends WithAccounts {
   readonly resumed?: Resumed;
 }
 
-/** A start that is handed over before it has begun brings the signals that it has received. */
+/** Carries the signals that a workflow received if it is handed over before it has begun. */
 export interface WithSignals {
   readonly inbox?: readonly InboxMessage[];
 }
@@ -139,13 +152,19 @@ export interface SentHold {
   readonly hold: Hold;
 }
 
-/** A pause or a stop that the control store keeps. Unlike an update, it waits for a worker. */
+/**
+ * Delivers a pause or a stop that the control store has queued. Unlike an update, a signal waits
+ * for a worker.
+ */
 export const keptHoldSignal = defineSignal<[SentHold]>('keptHold');
 
-/** The workflow of this member or cluster was terminated, so its rollout looks for it at once. */
+/**
+ * Reports that the workflow of this member or cluster was terminated, so that the parent rollout
+ * checks that part at once.
+ */
 export const partGoneSignal = defineSignal<[{ readonly part: string }]>('partGone');
 
-/** A repeated start gives a running rollout its order, signed anew. */
+/** Gives a running rollout the newly signed order of a repeated start. */
 export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
 
 /* A replica's migration: `replica/<cluster>/<member>`. */
@@ -158,7 +177,10 @@ export interface GroupRoster {
   readonly members: readonly (Pick<RolloutMember, 'member' | 'host' | 'agentId' | 'raftId'> &
     Partial<Pick<RolloutMember, 'source'>>)[];
   readonly policy: Pick<RolloutPolicy, 'maxLagEntries' | 'smallGroup'>;
-  /** The most voters of earlier checks, because a group without a leader may not tell. */
+  /**
+   * The highest number of voters that earlier checks saw, because a group without a leader may not
+   * report its voters.
+   */
   readonly voters?: number | undefined;
 }
 
@@ -168,18 +190,25 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Re
   readonly gates?: MigrationGates;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
-  /** A rollback requested with the start. No step goes forward before it has been decided. */
+  /**
+   * A rollback requested with the start. No step goes forward before the rollback has been decided.
+   */
   readonly rollback?: Reasoned;
-  /** Workflow id of the rollout that it belongs to. */
+  /** The workflow id of the rollout that the migration belongs to. */
   readonly coordinator?: string;
   readonly roster?: GroupRoster;
-  /** Its rollout may keep the node stopped until the next window, so no agent may start it. */
+  /**
+   * The rollout may keep the node stopped until the next window, so no agent may start the node.
+   */
   readonly holdsForWindow?: boolean;
-  /** Its rollout has gates to ask before a finalize, so only that rollout may order one. */
+  /** The rollout has gates to ask before a finalize, so only the rollout may order a finalize. */
   readonly hasFinalizeGate?: true;
-  /** Whether its rollout has its node rescued (AVAIL-6). By default, its safeguards decide. */
+  /**
+   * Whether the rollout enables the rescue of the node (AVAIL-6). By default, the migration's
+   * safeguards decide.
+   */
   readonly rescues?: boolean;
-  /** Whether there is a control store, for its notifications and its lines in the audit log. */
+  /** Whether there is a control store for the migration's notifications and audit lines. */
   readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
   readonly searchAttributes?: readonly string[];
@@ -193,9 +222,9 @@ export interface MigrateReplicaResult extends WithTotals {
 export const statusQuery = defineQuery<MigrationStatus>('status');
 
 /**
- * Requests reports to this workflow, now and from now on. A different migration reports only once,
- * to `asker`, and stays under its operators' control. Null means that nobody coordinates it any
- * more.
+ * Asks a migration to report to `coordinator` now and from now on. A migration other than the named
+ * one reports only once, to `asker`, and stays under its operators' control. A null `coordinator`
+ * means that no rollout coordinates the migration any more.
  */
 export interface CoordinateRequest {
   readonly coordinator: string | null;
@@ -229,8 +258,8 @@ export type MemberOrder = Operation & {
     | {
         readonly order: 'resume';
         /**
-         * A failure from this time on is not retried. Nobody has seen it yet, and a fleet gives the
-         * cluster's slot away.
+         * A failure from this time on is not retried. No operator has seen such a failure yet, and
+         * a fleet gives the cluster's slot away.
          */
         readonly keepsFailuresFromMs?: number;
       }
@@ -238,7 +267,10 @@ export type MemberOrder = Operation & {
         readonly order: 'approveCutover';
         readonly proof: ProofName;
         readonly notAfterMs?: number;
-        /** Its check of the group is valid until then. No machine's clock is compared with it. */
+        /**
+         * The rollout's check of the group is valid until this time. No machine's clock is compared
+         * with this time.
+         */
         readonly checkedUntilMs?: number;
       }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
@@ -248,10 +280,13 @@ export type MemberOrder = Operation & {
 
 export const memberOrderSignal = defineSignal<[MemberOrder]>('memberOrder');
 
-/* The lock of a Raft group: `group/<cluster>`. On the wire it is called a lease. */
+/* The lock of a Raft group: `group/<cluster>`. The messages call the lock a lease. */
 
 export interface LeaseRequest {
-  /** The same request is counted once; a newer one of the same holder takes its place. */
+  /**
+   * A repeated request counts once. A newer request from the same holder replaces the older
+   * request.
+   */
   readonly requestId: string;
   /** Workflow id of the migration whose member is at risk while it holds the lock. */
   readonly holder: string;
@@ -264,9 +299,12 @@ export interface LeaseRequest {
    * the group, or because the member is down and must be brought back (AVAIL-2).
    */
   readonly standalone: boolean;
-  /** It was granted, perhaps by a run that was lost. */
+  /** The lock was already granted, perhaps by a run that was lost. */
   readonly isHeld?: boolean;
-  /** The migration needs the lock no longer, but its member keeps it until it serves (AVAIL-1). */
+  /**
+   * The migration no longer needs the lock, but its member keeps the lock until the member serves
+   * again (AVAIL-1).
+   */
   readonly isRejoining?: boolean;
   /**
    * The request need not wait for a rejoining member, because its own member does not vote, or
@@ -296,7 +334,7 @@ export const leaseAnswerSignal = defineSignal<[LeaseAnswer]>('leaseAnswer');
 export interface LeaseStatus {
   readonly holders: readonly (LeaseRequest & { readonly sinceMs: number })[];
   readonly queue: readonly LeaseRequest[];
-  /** Why the first of the queue waits; null if the queue is empty. */
+  /** Why the first request in the queue waits; null if the queue is empty. */
   readonly reason: string | null;
 }
 
@@ -304,7 +342,7 @@ export const leaseStatusQuery = defineQuery<LeaseStatus>('leaseStatus');
 
 export interface GroupLeaseRequest extends WithSignals {
   readonly group: string;
-  /** An earlier run was terminated, or failed: who holds the lock is not known. */
+  /** An earlier run was terminated or has failed, so the holders of the lock are unknown. */
   readonly isUnsure?: boolean;
 }
 
@@ -321,13 +359,19 @@ export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
         /** Overrides the id in the pinned configuration, which all runs of a schedule share. */
         readonly rolloutId?: string;
       };
-  /** Workflow id of the fleet that coordinates it; null for one that was started alone. */
+  /**
+   * The workflow id of the fleet that coordinates the cluster; null if the cluster was started
+   * alone.
+   */
   readonly coordinator: string | null;
   /** The fleet's rate limit. */
   readonly bytesPerSecond?: number | null;
   /** The fleet's deadline, after which no cutover happens. */
   readonly deadlineAtMs?: number | null;
-  /** Its fleet has restarted it without a slot, so it only brings a stopped member back. */
+  /**
+   * The fleet has restarted the cluster without a slot, so the cluster only brings a stopped member
+   * back.
+   */
   readonly needsSlot?: boolean;
   readonly searchAttributes?: readonly string[];
 }
@@ -340,7 +384,10 @@ export interface MigrateClusterResult extends WithTotals {
 
 export const clusterStatusQuery = defineQuery<ClusterStatus>('clusterStatus');
 
-/** What a program needs to steer a rollout. Unlike a status, it never shows an outdated wait. */
+/**
+ * The state that a program needs to steer a rollout. Unlike a status, this state never shows an
+ * outdated wait.
+ */
 export interface ClusterStanding {
   /**
    * What the rollout waits for. Null while it acts, and until every request and order has taken
@@ -351,7 +398,9 @@ export interface ClusterStanding {
   readonly isRollingBack: boolean;
   /** A member soaks, and nobody has asked to finalize it. */
   readonly mayFinalize: boolean;
-  /** When the members last refused to be finalized, unless that is tried again by itself. */
+  /**
+   * When the members last refused to be finalized. Absent if the finalize is retried automatically.
+   */
   readonly refusedMs?: number;
   /** The members that have failed or were rolled back. */
   readonly undecided: readonly Pick<MemberStatus, 'member' | 'migrationId'>[];
@@ -362,8 +411,8 @@ export interface ClusterStanding {
 export const clusterStandingQuery = defineQuery<ClusterStanding>('clusterStanding');
 
 /**
- * An order may be in transit during a cancel. This lets a migration recognise an order that is
- * older than its cancel.
+ * An order may be in transit while an operator cancels a rollback. This field lets a migration
+ * recognize an order that is older than the cancellation.
  */
 interface OfCancel {
   /**
@@ -376,33 +425,36 @@ interface OfCancel {
 export interface SentMemberReport
   extends MemberReport, OfCancel, Marked, WithAccounts, WithDecisions {
   readonly inputDigest?: string;
-  /** Its rollback is a rescue, and no failure (AVAIL-6). */
+  /** The migration's rollback is a rescue, and does not count as a failure (AVAIL-6). */
   readonly isRescued?: true;
-  /** It has started its node again by itself, after a failure that no operator has answered. */
+  /**
+   * The migration has restarted its node automatically, after a failure that no operator has
+   * answered.
+   */
   readonly isRestarted?: true;
-  /** Present from its node's stop until a probe has passed. */
+  /** Present from the stop of the node until a probe has passed. */
   readonly outage?: {
     /** Null if an earlier run has stopped the node. */
     readonly sinceMs: number | null;
     readonly isOverdue: boolean;
     readonly repeatsStart: boolean;
   };
-  /** It is paused in the middle of a step, and so has no wait. */
+  /** The migration is paused in the middle of a step, and so reports no wait. */
   readonly isPausedInStep?: true;
-  /** The names of its storage host's alarms (DUAL-8). */
+  /** The names of the storage host's alarms (DUAL-8). */
   readonly alarms?: readonly string[];
 }
 
 /** A report from a member's migration. Each report is complete, and the newest counts. */
 export const memberReportSignal = defineSignal<[SentMemberReport]>('memberReport');
 
-/** Report to this fleet, now and from now on. */
+/** Asks a cluster to report to this fleet now and from now on. */
 export const coordinateClusterSignal =
   defineSignal<[{ readonly coordinator: string }]>('coordinateCluster');
 
 /**
- * A report may be in transit when a slot is given. This lets a fleet recognise a report that is
- * older than its last slot.
+ * A report may be in transit when a slot is given. This field lets a fleet recognize a report that
+ * is older than the cluster's latest slot.
  */
 interface OfSlot {
   /** When the fleet last gave the cluster a slot; 0 if never, and absent if not reported. */
@@ -410,16 +462,19 @@ interface OfSlot {
 }
 
 interface OfFleet extends Operation, OfSlot, WithSiteTerms, WithDecisions {
-  /** Another rollout of the cluster, begun while the order was on its way, ignores it. */
+  /**
+   * If another rollout of the cluster began while the order was in transit, that rollout ignores
+   * the order.
+   */
   readonly rolloutId?: string;
 }
 
 export type ClusterOrder = OfFleet &
   (
     | { readonly order: 'decide' | 'approve' }
-    /** With `isOfWave`, the policy has decided it, so it waits during a freeze. */
+    /** With `isOfWave`, the policy decided the finalize, so the finalize waits during a freeze. */
     | { readonly order: 'complete'; readonly isOfWave?: true }
-    /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
+    /** With `needsSlot`, the cluster brings its stopped member back, and then waits for a slot. */
     | { readonly order: 'resume'; readonly needsSlot?: true }
     /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
@@ -433,7 +488,10 @@ export type ClusterOrder = OfFleet &
 
 export const clusterOrderSignal = defineSignal<[ClusterOrder]>('clusterOrder');
 
-/** A fleet's answer to the report of a cluster that it has skipped, or of its earlier rollout. */
+/**
+ * A fleet's answer to a report from a cluster that the fleet has skipped, or that belongs to an
+ * earlier rollout of the fleet.
+ */
 export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('unfollowed');
 
 /* A fleet's rollout: `fleet/<name>`. */
@@ -442,13 +500,16 @@ export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport
   extends ClusterReport, OfSlot, WithEffect, WithAccounts, WithDecisions {
-  /** Only deleted members remain, so an operator can skip it (ROLL-9). */
+  /** Only deleted members remain, so an operator can skip the cluster (ROLL-9). */
   readonly isDeleted?: true;
-  /** The rollback with which it has ended. */
+  /** The rollback with which the cluster's rollout has ended. */
   readonly rollback?: Reasoned;
-  /** It has ended because it was blocked or deleted. */
+  /** The cluster's rollout has ended because the cluster was blocked or deleted. */
   readonly hasGivenUp?: true;
-  /** The machines of its members; only if it waits for a slot, rolls back, or has other members. */
+  /**
+   * The machines of the cluster's members. Sent only if the cluster waits for a slot, rolls back,
+   * or has had its members changed.
+   */
   readonly hosts?: readonly string[];
 }
 
@@ -488,16 +549,19 @@ export interface ScheduledFleetRequest extends Signed, WithSignals {
 }
 
 export type ScheduledFleetResult = {
-  /** When the schedule was paused during this run; for the next run. */
+  /** When the schedule was paused during this run. The next run reads this field. */
   readonly stoppedAtMs?: number;
 } & (
   | (MigrateFleetResult & { readonly rolloutId: string; readonly busyUntilMs?: number })
-  /** Another rollout was in progress, it was too late, or its schedule was paused or deleted. */
+  /**
+   * The run was skipped, because another rollout was in progress, the run was too late, or its
+   * schedule was paused or deleted.
+   */
   | {
       readonly outcome: 'skipped';
       readonly rolloutId: string;
       readonly reason: string;
-      /** When the last run that did something ended; for the next run. */
+      /** When the last run that did something ended. The next run reads this field. */
       readonly busyUntilMs?: number;
     }
 );
@@ -513,13 +577,13 @@ export interface RunNews {
   readonly rolloutId: string;
   readonly state: 'waiting' | 'began' | 'missed' | 'skipped' | 'dropped';
   readonly atMs: number;
-  /** Why it did not begin. Absent before 0.16.0. */
+  /** Why the run did not begin. Absent before 0.16.0. */
   readonly reason?: string;
-  /** The id of its rollout, if another had taken `rolloutId`. */
+  /** The id of the run's rollout, if another rollout had already taken `rolloutId`. */
   readonly beganAs?: string;
 }
 
-/** From a run to the watcher. */
+/** A scheduled run sends this signal to the schedule's watcher. */
 export const runNewsSignal = defineSignal<[RunNews]>('runNews');
 
 export interface ScheduleStop {
@@ -527,5 +591,5 @@ export interface ScheduleStop {
   readonly atMs: number;
 }
 
-/** From a client to the runs that existed when it paused or deleted their schedule. */
+/** A client sends this signal to the runs that exist when it pauses or deletes their schedule. */
 export const scheduleStoppedSignal = defineSignal<[ScheduleStop]>('scheduleStopped');
