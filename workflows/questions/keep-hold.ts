@@ -1,4 +1,7 @@
-/** Keeps a hold that no workflow has taken, and carries it to machines, for a client (OPS-20). */
+/**
+ * Workflows with which a client queues a hold that no workflow has accepted, and delivers the hold
+ * to machines (OPS-20).
+ */
 import { proxyActivities } from '@temporalio/workflow';
 
 import type {
@@ -18,17 +21,23 @@ export function keepHold(request: KeepRequest): Promise<KeepAnswer> {
 }
 
 export interface MachinePause extends PlacedReplica {
-  /** The lease of a workflow that has closed. The next one has a higher lease, and so prevails. */
+  /**
+   * The lease of a workflow that has closed. The next workflow has a higher lease, and so takes
+   * precedence.
+   */
   readonly lease: number;
-  /** The new hold, and those that the machine has. */
+  /** The new hold, and the holds that the machine already has. */
   readonly holds: readonly PlainHold[];
   readonly bytesPerSecond: number | null;
 }
 
-/** Later than any request of the closed workflow that may still arrive. */
+/** A version higher than that of any request of the closed workflow that may still arrive. */
 const lastVersion = 2 ** 31 - 1;
 
-/** Pauses migrations that have no workflow. @returns for each whether its machine obeys */
+/**
+ * Pauses migrations that have no workflow. @returns for each migration, whether its machine has
+ * applied the pause
+ */
 export function pauseOnMachines(pauses: readonly MachinePause[]): Promise<boolean[]> {
   return Promise.all(pauses.map((one) => pauseOnMachine(one).catch(() => false)));
 }
