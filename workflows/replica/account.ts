@@ -1,4 +1,4 @@
-/** What a migration says of itself, for its situation (core/situation/). Pure. */
+/** The account that a migration gives of itself, for its situation (core/situation/). Pure. */
 import { hasStoppedNode } from '../../core/migration/step-facts.ts';
 import { isNodeDown, isNodeStopped, mayServe } from '../../core/phases.ts';
 import type { Account } from '../../core/situation/answers.ts';
@@ -19,7 +19,7 @@ export function replicaAccount(state: ReplicaState): Account {
   const isUnfenced =
     isNodeStopped(mode, phase) &&
     (mayServe(mode, phase) || phase === 'start-back' || mayBeUnstopped === true);
-  // Another wait hides a local pause, so the status takes that from the machine.
+  // Another wait hides a local pause, so the status reads the local pause from the machine.
   const hidesPause = state.controls.localPause !== undefined && (hasFailed || paused);
   const isInDoubt = abandon !== null || hidesPause || ((hasFailed || paused) && isUnfenced);
   return {

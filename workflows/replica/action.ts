@@ -10,7 +10,7 @@ export interface ReplicaActions {
   /** Waits for a request, a report or the given time. */
   wait: { readonly waiting: Problem | null; readonly untilMs?: number };
   'wait-for-agent': { readonly waiting: Problem };
-  /** An operator is recovering the replica. Its record is read again at that time. */
+  /** An operator is recovering the replica. The record is read again at `untilMs`. */
   'wait-for-recovery': { readonly waiting: Problem; readonly untilMs: number };
   /** Finds out whether one agent answers for the machine, or two. */
   'roll-call': object;
@@ -25,12 +25,12 @@ export interface ReplicaActions {
   'read-node': object;
   /** Finds out whether an operator has adopted the storage, and so ended the migration. */
   'find-adoption': object;
-  /** Finds out whether the pause on its machine was lifted. */
+  /** Finds out whether the local pause on the machine was lifted. */
   'read-local-pause': object;
   'read-freezes': object;
   /** Discards the last reading of the record, because a rescue has changed the record. */
   'forget-record': object;
-  /** Starts a node again that its rollback could not start. */
+  /** Repeats the start of a node that failed to start during the rollback. */
   'repeat-start': object;
   /** Drops a request to roll back that has not been written to the record yet. */
   'withdraw-rollback': object;
@@ -38,13 +38,16 @@ export interface ReplicaActions {
   rescue: object;
   'request-lock': { readonly group: string; readonly isForAbsent?: true };
   'release-locks': object;
-  /** Takes the replica: its record names this migration from then on. */
+  /** Takes ownership of the replica, whose record then names this migration. */
   own: object;
   'change-direction': { readonly to: 'forward' | 'rollback' };
   /** Writes the loss that an operator has accepted into the record. */
   accept: { readonly acceptance: Acceptance };
   step: { readonly phase: StepPhase };
-  /** A slow probe is always due, so it also carries the question for the finalize's gates. */
+  /**
+   * Probes the node in the soak. A slow probe is always due again at once, so this action also
+   * carries the question for the finalize's gates.
+   */
   probe: { readonly ask?: GateQuestion };
   /** Measures a disk that is nearly full, and trims the source if that is allowed. */
   'watch-space': object;

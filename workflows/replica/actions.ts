@@ -1,4 +1,4 @@
-/** Carries out what a migration does next: calls to its machine's agent, and to group locks. */
+/** Carries out a migration's actions, which are calls to its machine's agent and to group locks. */
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
@@ -101,7 +101,7 @@ export async function attempt(
     else if (isOfReversion(state, failure)) afterReversion(state, failure);
     else if (failure.kind === 'serves-again') delete state.node.verdict;
     else if (failure.kind === 'superseded') {
-      // The record decides who owns the replica: it is read again.
+      // The record decides who owns the replica, so read the record again.
       forgetRecord(machine);
     } else if (!isOwned(machine)) return error;
     else {
@@ -145,7 +145,10 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
   noteProblem(state, state.trouble.suspended?.problem ?? problemOf(failure));
 }
 
-/** Whether the other direction was requested while the step ran: its failure needs no operator. */
+/**
+ * Whether the other direction was requested while the step ran. The step's failure then needs no
+ * operator.
+ */
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
   const isSuspended = state.trouble.hasTurned && isSoaking(state);
@@ -319,9 +322,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     afterStep(state, answer, Date.now());
   },
 
-  /** Runs one step on the machine. A request that makes bulk work pointless cancels it. */
+  /** Runs one step on the machine. A request that makes bulk work pointless cancels the step. */
   async step({ state, calls }, { phase }) {
-    // From here on no rollback is accepted: the machine will refuse it, too.
+    // From here on, the workflow accepts no rollback, because the machine would refuse it too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
     const needsOrder =
       phase === 'swap' || phase === 'finalize' || hasOverride(state.controls, 'trim-source');
@@ -343,7 +346,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         ({ startsAgain: true } as const)),
       ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
     };
-    // A step may change the node, so earlier answers about it no longer count.
+    // A step may change the node, so earlier answers about the node no longer count.
     delete state.node.verdict;
     delete state.node.readMs;
     delete state.machine.isUntouched;
@@ -415,7 +418,10 @@ function cancelRollback(state: ReplicaState): void {
   if (isMember) state.rollout.cancelledMs = Date.now();
 }
 
-/** The operator who allowed the step, if it needs one. The machine's journal records this. */
+/**
+ * The operator who allowed the step, if the step needs a decision. The machine's journal records
+ * the name.
+ */
 function decidedBy({ decided }: ReplicaState, phase: StepPhase): { readonly decidedBy?: string } {
   const { approval, complete } = decided;
   if (phase === 'swap' && approval !== null) return { decidedBy: approval.by };
@@ -423,7 +429,9 @@ function decidedBy({ decided }: ReplicaState, phase: StepPhase): { readonly deci
   return {};
 }
 
-/** Reads the record after a failure, because it decides what may be done. */
+/**
+ * Reads the record again after a failure, because the record decides which actions are possible.
+ */
 async function readAgain(
   { state, calls }: ReplicaRun,
   before: ReplicaState['view'],
@@ -431,7 +439,8 @@ async function readAgain(
   const found = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
   if (found !== null) noteLocalPause(state, found);
   const view = found && withoutNotes(found);
-  // A refused finalize has not begun, so a rollback is offered. The machine may refuse it.
+  // A refused finalize has not begun, so a rollback is offered. The machine may still refuse the
+  // rollback.
   if (view === null && before?.phase !== state.view?.phase) state.view = before;
   const isSame = view?.lease === state.view?.lease;
   if (view?.migrationId === state.input.migrationId && isSame) takeView(state, view, Date.now());

@@ -1,7 +1,8 @@
 /**
  * The lines that a single migration writes to the audit log. Nothing waits for them, because a
  * migration must not depend on the store, and the machine's journal is written first anyway. A
- * member's rollout writes the member's lines, except for decisions that are sent to it directly.
+ * member's rollout writes the member's lines, except for decisions that are sent directly to the
+ * member.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
@@ -75,15 +76,18 @@ export class MigrationLog {
     );
   }
 
-  /** The workflow's `start` line says that the run continues, but nobody has named its abandon. */
+  /**
+   * Records that the run stays abandoned. The workflow's `start` line says that the run continues,
+   * but no request has named the abandon.
+   */
   staysAbandoned(): void {
     const key = workflowInfo().firstExecutionRunId;
     this.#add({ action: 'abandon', reason: unliftedText, key });
   }
 
   /**
-   * Records an action that changes which copy is valid, whoever has decided it. Call this before
-   * the action, and the returned function after it, because the machine may refuse.
+   * Records an action that changes which copy is valid, whoever has decided it. Call this method
+   * before the action, and the returned function after it, because the machine may refuse.
    */
   decided(action: ReplicaAction): () => void {
     const state = this.#state;

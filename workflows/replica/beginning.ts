@@ -1,4 +1,4 @@
-/** Installs a migration's handlers, and starts what records it. */
+/** Installs a migration's handlers, and starts writing to the audit log and the control store. */
 import { CancellationScope, uuid4 } from '@temporalio/workflow';
 
 import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
@@ -23,7 +23,7 @@ export function begin(
   takeSigned(state, argument);
   if (!isCheckpoint(argument)) takeStart(state, argument);
   const log = new MigrationLog(state, new AuditLog<never>(state, () => {}));
-  // A start line would say that the abandon was undone.
+  // After an abandon no start line is written, because that line would undo the abandon.
   if (found === undefined && state.decided.abandon === null)
     log.started(argument.resumedBy ?? null);
   if ('resume' in argument && argument.resume?.lift?.length)

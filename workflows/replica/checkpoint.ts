@@ -1,7 +1,7 @@
 /**
- * A migration's checkpoint (OPS-16, OPS-24). Its phase and the decisions that have reached its
- * machine are in the record there. The checkpoint adds the time of the soak, a failure that waits
- * for an operator, and the requests that the record lacks. Pure.
+ * A migration's checkpoint (OPS-16, OPS-24). The machine's record holds the phase, and the
+ * decisions that have reached the machine. The checkpoint adds the time of the soak, a failure that
+ * waits for an operator, and the requests that the record lacks. Pure.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import type { Recalled } from '../../control/runs/recall-run.ts';
@@ -89,9 +89,9 @@ function requestsOf({ decided, soak }: ReplicaState): KeptProgress {
 }
 
 /**
- * The checkpoint as a resume needs it. A resume retries a failure, and the migration and its
- * rollout decide their own requests again. Undefined while there is nothing to store, so that most
- * members write only in their soak.
+ * The checkpoint for the control store. It omits a failure, which a resume retries, and the
+ * requests of the migration and its rollout, which both decide again. Undefined while there is
+ * nothing to store, so that most members write only in their soak.
  */
 export function storedMigration(state: ReplicaState): StoredRun<KeptMigration> | undefined {
   const { input, outcome, storing } = state;
@@ -126,7 +126,10 @@ export function storedMigration(state: ReplicaState): StoredRun<KeptMigration> |
   };
 }
 
-/** What a workflow has found out. The next one takes it along, unless the run is handed over. */
+/**
+ * The state beyond the checkpoint, which a workflow has found out while running. A continue-as-new
+ * passes this state on, but a handover does not.
+ */
 export type Found = Omit<ReplicaState, Lasting | 'controls'> & {
   readonly controls: Pick<Controls, 'version' | 'resumes' | 'isLimitKnown' | 'localPause'>;
 };
@@ -198,8 +201,8 @@ export function takeStored(state: ReplicaState, { kept, decisions, version }: Re
 }
 
 /**
- * Restores the migration after a continue-as-new, a handover or a resume. What the state has
- * already is newer, and takes precedence.
+ * Restores the migration after a continue-as-new, a handover or a resume. Values that are already
+ * in the state are newer, and take precedence.
  */
 function restore(state: ReplicaState, kept: KeptMigration): void {
   allowOverrides(state, kept.site.allow);
@@ -208,7 +211,8 @@ function restore(state: ReplicaState, kept: KeptMigration): void {
   restoreGates(state, kept.gateProgress);
   if (kept.bytesPerSecond !== undefined) throttleTo(state, kept.bytesPerSecond, true);
   const { record, soak, failure, ...requests } = kept.progress;
-  // No workflow has taken the replica since, so the requests still fit its record.
+  // If no workflow has taken the replica since the checkpoint, the stored requests still match the
+  // record.
   const isCurrent = record?.lease === state.view?.lease;
   if (isCurrent) takeRequests(state, requests);
   if (isCurrent && state.view !== null) return;
@@ -239,9 +243,9 @@ function takeRequests(state: ReplicaState, given: Requests): void {
 }
 
 /**
- * Continues an earlier workflow's soak, failure and requests, as far as the record is still the one
- * that they were for.
- * @param found the record just before this workflow took it, if nothing has happened since
+ * Restores an earlier workflow's soak, failure and requests, as far as they still apply to the
+ * current record. @param found the record just before this workflow took the replica, if nothing
+ * has happened since
  */
 export function continueEarlier(state: ReplicaState, found: BindingView | null): void {
   const { earlier, view } = state;
@@ -249,7 +253,7 @@ export function continueEarlier(state: ReplicaState, found: BindingView | null):
   if (earlier === undefined || view === null) return;
   const { record, soak, approval, rollback, forward, complete, acceptance, failure } = earlier;
   const isSameSoak = isSoaking(state) && (record ?? view).generation === view.generation;
-  // A loss is accepted for one question, and any later step may ask another.
+  // A loss is accepted for one question, and any later step may ask a different question.
   const isSameQuestion = found?.lease === record?.lease && found?.step === record?.step;
   if (soak && isSameSoak) restoreSoak(state, soak);
   takeRequests(state, {

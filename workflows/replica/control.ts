@@ -1,4 +1,4 @@
-/** Keeps the machine informed of pause and rate limit: bulk work that runs there reads them. */
+/** Sends the pause and the throttle to the machine, where running bulk work reads them. */
 import { condition } from '@temporalio/workflow';
 
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -10,14 +10,18 @@ import { afterOtherComputer } from './second-agent.ts';
 import type { ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
-/** After another computer took the call, it is repeated after this, doubled each time. */
+/**
+ * If another computer took the call, the call is repeated after this delay, which doubles each
+ * time.
+ */
 const firstAgainMs = 500;
 const longestAgainMs = 5 * 60_000;
 
-/** Runs until the workflow ends, which does not wait for it. */
+/** Runs in the background until the workflow ends. The workflow does not wait for this function. */
 export function keepControlled(state: ReplicaState): void {
   keepSent({
-    // Each new lease sends the settings again, because the machine may have an earlier migration's.
+    // Send the settings again under each new lease, because the machine may still have an earlier
+    // migration's settings.
     value: () =>
       state.view === null || state.reversion
         ? null
@@ -50,7 +54,7 @@ async function send(state: ReplicaState): Promise<void> {
         state.news += 1;
         await condition(() => state.machine.doubt === undefined, againMs);
       } else if (kind === 'agent-away') await untilOneIsBack([host]);
-      // A machine that refuses it has another owner by now.
+      // If the machine refuses the call, the replica has another owner by now.
       else return;
     }
   }

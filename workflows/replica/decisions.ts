@@ -1,7 +1,7 @@
 /**
- * What the decisions in its ledger mean for a migration (OPS-16). Its own pause delays everything.
- * A rollout's hold keeps a stopped node down too, but the migration passes one that finds it in its
- * soak, and one under which a person requests its rollback. Pure.
+ * Applies the decisions in a migration's ledger (OPS-16). The migration's own pause delays every
+ * action. A rollout's hold also keeps a stopped node down. However, the migration passes (ignores)
+ * a rollout's hold that stands during its soak, or when a person requests its rollback. Pure.
  */
 import type { RequestedControl } from '../../activities/messages/migration.ts';
 import {
@@ -28,7 +28,10 @@ export function isPaused(state: ReplicaState): boolean {
   return bindingHolds(state).length > 0;
 }
 
-/** @param ids by default, those of all holds that stand. No pause of the migration is passed */
+/**
+ * Stops the rollout's holds from delaying this migration. The migration's own pauses are never
+ * passed. @param ids the holds to pass; by default, all that stand
+ */
 export function passRolloutHolds(state: ReplicaState, ids?: readonly string[]): void {
   const ofRollout = runHolds(state).filter(({ subject }) => subject !== state.subject);
   passHolds(
@@ -38,7 +41,10 @@ export function passRolloutHolds(state: ReplicaState, ids?: readonly string[]): 
   endPausedWait(state);
 }
 
-/** Call this after each change of the ledger or of the phase. */
+/**
+ * Passes the rollout's holds if the migration is soaking or finalizing. Call this function after
+ * each change of the ledger or of the phase.
+ */
 export function passIfServing(state: ReplicaState): void {
   if (isSoaking(state) || phaseOf(state) === 'finalize') passRolloutHolds(state);
 }
@@ -53,7 +59,10 @@ export function takeDecisions(state: ReplicaState, copy: Ledger = []): void {
   if (abandon !== undefined) decideFirst(state, 'abandon', abandon);
 }
 
-/** A report that is sent before the loop continues must not name the wait. */
+/**
+ * Clears the wait of a pause that has ended, so that a report sent before the loop continues does
+ * not name that wait.
+ */
 function endPausedWait(state: ReplicaState): void {
   const { kind, code } = state.waiting ?? {};
   if (kind === 'paused' && code === undefined && !isPaused(state)) state.waiting = null;
@@ -62,7 +71,7 @@ function endPausedWait(state: ReplicaState): void {
 /** Takes the holds and the throttle that an earlier workflow has left on the machine. */
 export function restoreControl(state: ReplicaState, control: RequestedControl): void {
   const { paused, holds = [], bytesPerSecond } = control;
-  // An agent before 0.13.0 has kept no author.
+  // Agents before 0.13.0 stored no author.
   const by = state.rollout.coordinator ?? unknownAuthor.by;
   const nameless = paused && !isPaused(state) ? [{ kind: 'paused', by, reason: '' } as const] : [];
   takeDecisions(
@@ -72,13 +81,13 @@ export function restoreControl(state: ReplicaState, control: RequestedControl): 
   restoreLimit(state, bytesPerSecond);
 }
 
-/** Notes a rollback that a person has requested of the migration itself. */
+/** Records a rollback that a person has requested directly from the migration. */
 export function noteRollback(state: ReplicaState, given: DecisionRequest): void {
   if (standingOf(state.decisions, 'rolled-back', state.subject) === undefined)
     takeDecisions(state, [decisionOf('rolled-back', state.subject, given)]);
 }
 
-/** Ends that rollback, for a request that cancels or replaces it. */
+/** Ends a person's rollback decision, for a request that cancels or replaces the rollback. */
 export function endRollback(state: ReplicaState, given: DecisionRequest): void {
   const back = state.decisions.filter(
     ({ kind, subject }) => kind === 'rolled-back' && subject === state.subject,

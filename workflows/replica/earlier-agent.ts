@@ -1,6 +1,7 @@
 /**
- * An agent before the previous release lacks checks that today's steps rely on, so it begins
- * nothing (OPS-24). It still ends what keeps a node down, and rolls back.
+ * An agent that is older than the previous release lacks checks that the current steps rely on, so
+ * it may begin no new work (OPS-24). Such an agent may still finish the steps that keep a node
+ * down, and may roll back.
  */
 import { previousRelease } from '../../core/ids.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
@@ -11,7 +12,7 @@ import type { LockRun } from './group-locks.ts';
 import { isSoaking, modeOf, positionOf, type ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
 
-/** @param version from a ping. It has none before 0.16.0 */
+/** @param version the agent's version from a ping. Agents before 0.16.0 report no version */
 export function noteRelease({ machine }: ReplicaState, version = ''): void {
   const { sinceMs = Date.now() } = machine.outdated ?? {};
   if (version === '' || isOlder(version, previousRelease))
@@ -23,7 +24,9 @@ export async function readRelease({ state, calls }: LockRun): Promise<void> {
   noteRelease(state, (await calls.askPatiently.ping()).version);
 }
 
-/** Replaces an action that the agent must not get by the wait for its upgrade. Pure. */
+/**
+ * Replaces an action that an outdated agent must not run with a wait for the agent's upgrade. Pure.
+ */
 export function unlessOutdated(
   state: ReplicaState,
   action: ReplicaAction,

@@ -29,7 +29,10 @@ function questionOf(state: ReplicaState, moment: keyof MigrationGates): GateQues
   };
 }
 
-/** Null once the gates have a recent pass, or if none concerns the action. */
+/**
+ * The wait for the gates. Null once the gates have a recent pass, or if no gate applies to the
+ * action.
+ */
 export function untilGatesPass(
   state: ReplicaState,
   action: HeldAction,
@@ -61,7 +64,10 @@ export function soakQuestion(state: ReplicaState, nowMs: number): GateQuestion |
   return isForward && !isHeld ? questionOf(state, 'soak') : null;
 }
 
-/** Null once the soak's gates have passed for its whole time, and still pass. */
+/**
+ * The remaining wait for the soak's gates. Null once they have passed for the whole soak, and still
+ * pass.
+ */
 export function untilSoakPassed(
   state: ReplicaState,
   nowMs: number,

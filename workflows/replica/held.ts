@@ -1,6 +1,7 @@
 /**
  * The rules of next-action.ts for a migration's holds, by core/migration/hold-table.ts. A rollout
- * asks the store for its members, so only a migration without one asks for freezes itself. Pure.
+ * asks the store for its members, so only a migration without a rollout asks for freezes itself.
+ * Pure.
  */
 import { replicaText } from '../../core/ids.ts';
 import { frozenWaiting } from '../../core/migration/freezes.ts';
@@ -26,7 +27,10 @@ import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 /** How long a node that was found down counts as down. */
 const downMs = 60_000;
 
-/** What the step is to the table. A node that was just found down is only brought back. */
+/**
+ * Maps the step to its entry in the table of holds. Stopping a node that was just found down counts
+ * as bringing the node back.
+ */
 export function heldActionOf(state: ReplicaState, phase: Phase, nowMs: number): HeldAction {
   const { view, node } = state;
   if (isSoaking(state)) return state.decided.complete === null ? 'soak' : 'finalize';
@@ -51,13 +55,19 @@ function asksItself({ rollout, hasStore }: ReplicaState): boolean {
   return hasStore && (rollout.coordinator === null || rollout.isGone);
 }
 
-/** Whether it goes by the last answer, because an operator has allowed that for a silent store. */
+/**
+ * Whether the migration relies on the store's last answer, because the store does not answer and an
+ * operator has allowed `unknown-freezes`.
+ */
 function goesWithoutStore(state: ReplicaState): boolean {
   const terms = addOverrides(state.controls, state.input.policy.allow);
   return state.log.problem !== null && terms.allow.includes('unknown-freezes');
 }
 
-/** Null unless a freeze may stand. @param alarmMs when to decide again in any case */
+/**
+ * The wait for a freeze that stands or may stand; otherwise null. @param alarmMs the latest time at
+ * which to decide again
+ */
 export function whileFrozen(
   state: ReplicaState,
   action: HeldAction,
@@ -95,7 +105,8 @@ export function withoutRisk(
   nowMs: number,
 ): ReplicaAction {
   const { machine, node, locks } = state;
-  // An interrupted `stop` step may end the node at any time, so the node is looked at meanwhile.
+  // An interrupted `stop` step may still stop the node at any time, so the node is checked during
+  // the wait.
   const mayStop = isOwned(machine) && phaseOf(state) === 'stop' && machine.isUntouched !== true;
   const { atMs = 0, isAbsent = false } = node.verdict ?? {};
   const waitedMs = atMs - waitingSince(state.waiting, wait.waiting, nowMs);
@@ -106,7 +117,10 @@ export function withoutRisk(
   return { ...wait, untilMs: Math.min(wait.untilMs, lookMs) };
 }
 
-/** Null once the store has been asked recently, or if no freeze concerns the action. */
+/**
+ * Asks the store for freezes. Null if the store was asked recently, or if no freeze applies to the
+ * action.
+ */
 export function untilFreezesRead(
   state: ReplicaState,
   action: HeldAction,

@@ -1,6 +1,6 @@
 /**
- * Tells the agent of a stopped node that its workflow is still there, and whether the node is meant
- * to stay down. Without these calls the agent starts the node (AVAIL-6).
+ * Tells the agent of a stopped node that the migration's workflow still runs, and whether the node
+ * is meant to stay down. Without these calls the agent starts the node (AVAIL-6).
  */
 import { condition } from '@temporalio/workflow';
 
@@ -16,11 +16,11 @@ import { addresseeOf } from './step-request.ts';
 
 /** Several calls in a row must be lost before the agent acts. */
 const callsPerPeriod = 4;
-/** A lost call is repeated after this time, which doubles with each further one. */
+/** A lost call is repeated after this delay, which doubles with each further lost call. */
 const firstAgainMs = 1_000;
 const lastCalls = 3;
 
-/** Runs until the workflow ends, which does not wait for it. */
+/** Runs in the background until the workflow ends. The workflow does not wait for this function. */
 export async function keepAlive(state: ReplicaState): Promise<void> {
   const { host, policy } = state.input;
   if (!hasRescue(state)) return;
@@ -37,7 +37,7 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
     const isOutdated = (): boolean =>
       isMeantToWait(state) !== holds || (holds && state.machine.step !== step);
     // The call is repeated even while the node is meant to stay down, because a reverted machine
-    // forgets that.
+    // forgets the note.
     await condition(isOutdated, Math.min(everyMs, againMs));
   }
 }
@@ -53,7 +53,10 @@ export function mayBeRescued(state: ReplicaState): boolean {
   return isInTransition(phaseOf(state)) || state.reversion !== undefined;
 }
 
-/** Whether an operator has asked for the wait (AVAIL-5), or has to decide how it ends. */
+/**
+ * Whether the node is meant to stay down, because an operator has requested the wait (AVAIL-5) or
+ * has to decide how the wait ends.
+ */
 export function isMeantToWait(state: ReplicaState): boolean {
   const { reversion, waiting, rollout } = state;
   const paused = isPaused(state);
@@ -91,7 +94,8 @@ function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number)
 }
 
 /**
- * Sends the last keep-alive after an abandon. It is retried unless the agent is known to be down.
+ * Sends the last keep-alive after an abandon. The call is retried unless the agent is known to be
+ * down.
  */
 export async function tellOfAbandon(state: ReplicaState): Promise<void> {
   const calls = state.machine.away === null ? lastCalls : 1;

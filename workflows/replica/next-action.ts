@@ -2,23 +2,20 @@
  * Decides what a migration does next, and why it waits. The first rule that matches decides. Pure.
  * The workflow carries out the action and asks again.
  *
- * rule           applies when                          action              operators see
- * -------------  ------------------------------------  ------------------  ----------------
- * whileReverted  the machine went back in time         wait                a failure
- * dueAction      it has ended, or is abandoned         end                 the outcome
- * untilRepaired  a step has failed                     wait, repeat-start  a failure
- * whileAway      the agent or storage host is silent   wait-for-agent      host-unreachable
- * whileInDoubt   another agent has answered            roll-call           that wait
- * toOwn          the record does not name it yet       preflight, own      no phase yet
- * toTurn         a rollback is requested or cancelled  change-direction    the phase
- * toMove         core/phases.ts has a next step        step                the phase
- * toSoak         the replica runs on its target        probe, step         soak, finalize
+ * rule applies when action operators see ------------- ------------------------------------
+ * ------------------ ---------------- whileReverted the machine went back in time wait a failure
+ * dueAction it has ended, or is abandoned end the outcome untilRepaired a step has failed wait,
+ * repeat-start a failure whileAway the agent or storage host is silent wait-for-agent
+ * host-unreachable whileInDoubt another agent has answered roll-call that wait toOwn the record
+ * does not name it yet preflight, own no phase yet toTurn a rollback is requested or cancelled
+ * change-direction the phase toMove core/phases.ts has a next step step the phase toSoak the
+ * replica runs on its target probe, step soak, finalize
  *
  * Nothing changes before `own`, which needs the locks of the Raft groups that lose a voter.
  *
- * It may wait for its machine, for its group (stop-rules.ts), for its rollout, for the end of the
- * soak or of a freeze, and for an operator: to approve, to resume, to finalize, or to repair what
- * has failed.
+ * The migration may wait for its machine, for its group (stop-rules.ts), for its rollout, for the
+ * end of the soak or of a freeze, and for an operator: to approve, to resume, to finalize, or to
+ * repair what has failed.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
@@ -137,7 +134,7 @@ function toOwn(
   nowMs: number,
 ): ReplicaAction {
   const { machine, input, view } = state;
-  // The migration has ended. When it is taken again, the machine returns its outcome.
+  // The migration has ended. Calling `own` again makes the machine return the outcome.
   if (found?.lastEnded === input.migrationId) return { do: 'own' };
   const recovering = untilRecovered(found, nowMs);
   if (recovering !== null) return recovering;
@@ -149,7 +146,8 @@ function toOwn(
   }
   const isOurs = found?.migrationId === input.migrationId;
   if (isOurs) {
-    // Lock first only if the node is down. If it may serve, it is checked after `own`.
+    // Take the locks first only if the node is down. A node that may be serving is checked after
+    // `own`.
     const locksFirst = isNodeDown(machine.mode, found.phase);
     return (locksFirst && untilLocked(state, nowMs)) || { do: 'own' };
   }
@@ -199,9 +197,9 @@ function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction
 
 /**
  * Returns a wait for the rollout's permission to begin, or the migration's end if the rollout was
- * abandoned. Returns null if it may begin. A live replica stays up, and its rollout checks the
- * group before the cutover. Any other is stopped, so the rollout checks the group first, and again
- * when its permission has expired.
+ * abandoned. Returns null if the migration may begin. A live replica stays up, and its rollout
+ * checks the group before the cutover. Any other replica is stopped, so the rollout checks the
+ * group first, and again when its permission has expired.
  */
 function untilAllowed(
   state: ReplicaState,

@@ -1,4 +1,4 @@
-/** Asks about a migration's node and its group, for the decisions of stop-rules.ts. */
+/** Queries a migration's node and its group, for the decisions of stop-rules.ts. */
 import type { Finding, MemberAnswer, MemberRequest } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
 import { addOverrides, isAllowed, type SiteTerms } from '../../core/migration/overrides.ts';
@@ -34,7 +34,8 @@ export async function checkStop(
   const { node, input } = state;
   const staysUp = modeOf(state) === 'live';
   const own = await readNode(run, { withPeers: true, storage: input.source });
-  // A rollback of a live replica stops nothing. It only has to know whether it needs the lock.
+  // A rollback of a live replica stops no node, so the check only determines whether the rollback
+  // needs the lock.
   const stops = !(staysUp && isRollback);
   const seen =
     node.roster !== undefined && own.absence === undefined && stops
@@ -52,7 +53,7 @@ export async function checkStop(
   if (isRefused) requirePassed(replicaText(input.replica), found);
 }
 
-/** What the operator has accepted for a group that cannot spare a voter. */
+/** The risks that the operator has accepted for a group that cannot spare a voter. */
 export function acceptedBy(
   terms: SiteTerms,
 ): Pick<StopQuestion, 'mayBeShrunken' | 'keepsTwoVoters'> {
@@ -80,8 +81,8 @@ export async function readNode(
 }
 
 /**
- * Converts a member's answer for the stop rules. An agent of an earlier release shows its adapter
- * only by an answer.
+ * Converts a member's answer for the stop rules. An agent of an earlier release does not report
+ * `hasAdapter`, so a Raft status is taken as the sign of an adapter.
  */
 export function sightOf(answer: MemberAnswer): OwnSight {
   return { ...answer, hasAdapter: answer.hasAdapter ?? answer.raft !== null };

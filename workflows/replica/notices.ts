@@ -1,6 +1,6 @@
 /**
- * A migration's notifications. In a running rollout, it only notifies of a low disk, alarms and a
- * rescue, because the rollout sends the others.
+ * A migration's notifications. In a running rollout, the migration only notifies about low disk
+ * space, alarms and a rescue, because the rollout sends the other notifications.
  */
 import { condition } from '@temporalio/workflow';
 
@@ -105,7 +105,7 @@ function problemOf(state: ReplicaState): RunProblem | null {
   if (waiting !== null && event !== null && isDue(notified, 'run', event.key)) {
     const { answer = 'status', isFailure } = waitRuleOf(waiting.kind);
     const isResumable = state.trouble.problem?.code === 'hook.failed' && state.view?.rollingBack;
-    // Point to the status for an approval or a failure, because it shows the proof or the choices.
+    // For an approval or a failure, suggest `status`, which shows the proof or the choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
     const subject = replicaWorkflowId(input.replica);
     const account = replicaAccount(state);
@@ -147,7 +147,10 @@ function withoutRollout(state: ReplicaState): Pick<RunProblem, 'reason' | 'advic
   return { reason: `${withoutRolloutText}${rescue}`, advice };
 }
 
-/** A single migration knows no other agent, so it names only its own node. */
+/**
+ * Checks which servers are down. A single migration knows no other agent, so the result names only
+ * its own node.
+ */
 async function lookAtNode(state: ReplicaState): Promise<Outage> {
   const { host, replica } = state.input;
   const request = { ...addresseeOf(state), withPeers: true } as const;

@@ -1,7 +1,8 @@
 /**
  * Repeats the start of a node that is down because its rollback could not start it (AVAIL-3). The
  * failure stays shown meanwhile, so that the rollout keeps waiting for an operator. Once somebody
- * has touched the node, it is no longer started, but it is still probed when it answers.
+ * has changed the node, the migration no longer starts it, but still probes the node when it
+ * answers.
  */
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { firstRepeatMs, nextRepeatMs } from '../../core/migration/rescue.ts';
@@ -20,7 +21,10 @@ import { afterStep } from './results.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
 
-/** Plans the first repetition, if this error has stopped the migration and allows one. */
+/**
+ * Schedules the first repeated start, if this error has stopped the migration and allows a
+ * repetition.
+ */
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
   if (files === null || state.trouble.problem === null) return;
@@ -63,7 +67,9 @@ function noteDoubt(state: ReplicaState, restart: Restart, mayHaveProcess: boolea
     restart.isGivenUp = true;
 }
 
-/** Starts and probes the node. A request that ends the wait stops this after the current step. */
+/**
+ * Starts and probes the node. A request that ends the wait stops the loop after the current step.
+ */
 async function startAndProbe(
   { state, calls }: LockRun,
   restart: Restart,
@@ -85,8 +91,8 @@ async function startAndProbe(
     };
     noteBeginning(state, phase, Date.now());
     try {
-      // The start is tried only once, because a retry would see the files that it changed, and be
-      // refused.
+      // The start is tried only once, because a retry would see the files that the first attempt
+      // changed, and would be refused.
       const answer = await (isFirst && !isUp
         ? calls.once[phase]({ ...request, startsAgain: true, onlyIfFiles: restart.files })
         : calls.step(phase)(request));

@@ -1,4 +1,4 @@
-/** Reports a migration's state to its rollout, whenever that matters to the rollout. */
+/** Reports a migration's state to its rollout after each change that matters to the rollout. */
 import { idsOf } from '../../core/decisions/decision.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
@@ -14,12 +14,12 @@ import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState 
 import { endedByResume } from './status.ts';
 
 /**
- * The end of a wait is reported with what follows it, or after this time. Each report costs two
- * workflow tasks, and most steps end sooner.
+ * The end of a wait is reported together with the next change, or after this time at the latest.
+ * Each report costs two workflow tasks, and most steps end sooner.
  */
 const settleMs = 5_000;
 
-/** @returns whether every report has been sent */
+/** @returns a function that tells whether every report has been sent */
 export function reportToRollout(state: ReplicaState, outbox: Outbox): () => boolean {
   const { rollout } = state;
   const isSent = keepSent({
@@ -42,7 +42,10 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
   return () => isSent() && isAnswered();
 }
 
-/** Selects only the fields that a rollout decides by or shows, not every step. */
+/**
+ * Selects the fields whose change causes a report. These are only the fields that a rollout uses or
+ * shows, so most steps cause no report.
+ */
 function fingerprint(state: ReplicaState): readonly unknown[] {
   const { rollout, waiting, view, outcome } = state;
   const { coordinator, asked, cancelledMs } = rollout;
@@ -61,7 +64,8 @@ function fingerprint(state: ReplicaState): readonly unknown[] {
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
     lowSpaceOf(state),
-    // Probes that time out follow each other without a wait, so no wait's reason shows them.
+    // Probes that time out follow each other without a wait, so they would not appear in any wait's
+    // reason.
     state.soak.isUnanswered,
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],

@@ -1,4 +1,4 @@
-/** The requests that operators and the migration's rollout may send to it. */
+/** The requests that operators and the rollout may send to a migration. */
 import { setHandler, uuid4 } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
@@ -100,8 +100,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     check: (state) => requireRoom(state, 'paused'),
     apply: (state, given) => {
       takeDecisions(state, [decisionOf('paused', state.subject, given)]);
-      // While a failed start is repeated, a pause only suspends that. The failure still needs a
-      // resume.
+      // While a failed start is repeated, a pause only suspends the repetition. The failure still
+      // needs a resume.
       if (state.trouble.restart === undefined && !staysFailed(state)) endOperatorWait(state);
     },
   },
@@ -117,7 +117,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       askAgentsAgain(state);
       endOperatorWait(state);
       noteCancelled(state, false);
-      // Its rollout is gone, so the operator takes responsibility for the group.
+      // The migration's rollout is gone, so the operator takes responsibility for the group.
       if (state.rollout.isGone && isAsked) state.rollout.mayStopUntilMs = never;
     },
   },
@@ -162,7 +162,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, given) => {
       decide(state, 'rollback', requestedOf(given));
       if (!('order' in given)) noteRollback(state, given);
-      // No node is down in a live migration, so a rollout's hold keeps none down.
+      // No node is down in a live migration, so its rollback passes all of the rollout's holds.
       const passesAll = !('order' in given) || modeOf(state) === 'live';
       passRolloutHolds(state, passesAll ? undefined : (given.passes ?? []));
       endOperatorWait(state);
@@ -265,7 +265,8 @@ export function serveReplica(state: ReplicaState, log: MigrationLog, kept: Keepi
 
 /**
  * Applies the workflow's cancellation to its state. Before the cutover a cancelled workflow rolls
- * back; after it an operator decides. A migration that does not own its replica yet is abandoned.
+ * back; after the cutover an operator decides. A migration that does not own its replica yet is
+ * abandoned.
  */
 export function cancelReplica(state: ReplicaState): void {
   const { view } = state;
@@ -294,7 +295,8 @@ function link(state: ReplicaState, request: CoordinateRequest): void {
     return;
   }
   rollout.coordinator = coordinator;
-  // The sender may have been terminated since. The report that follows shows whether it runs.
+  // The sender may have been terminated since it sent the signal. Sending the next report shows
+  // whether the sender still runs.
   rollout.asked += 1;
 }
 
@@ -386,7 +388,8 @@ function takeLockAnswer({ locks, node }: ReplicaState, answer: LeaseAnswer): voi
   const { group, requestId, granted, reason } = answer;
   const isKnown = locks.held.some((one) => one.requestId === requestId);
   if (isKnown) {
-    // The previous holder has changed the group since it was checked.
+    // The previous holder of the lock has changed the group since the last check, so check the
+    // group again.
     if (granted && locks.held.some((one) => !one.isGranted && one.reason !== null))
       delete node.verdict;
     locks.held = locks.held.map((lock) =>

@@ -36,7 +36,10 @@ import {
   type ReplicaState,
 } from './state.ts';
 
-/** A check that finds open files is repeated after another stop; then an operator is asked. */
+/**
+ * If a check finds open files, the node is stopped and checked again. After this many checks, an
+ * operator is asked.
+ */
 const checksBeforeAsking = 3;
 
 /** The limit is low, because each copy that differs from its source is kept on the disk. */
@@ -94,8 +97,8 @@ export function afterOwn(
   takeView(state, view, nowMs);
   if (isFirst && isSoaking(state) && !wasReverted) state.soak.isCountedAnew = true;
   if (wasReverted) delete state.earlier;
-  // Drop a finalize that was requested before the phase was known, unless the replica soaks and was
-  // not reverted.
+  // Drop a finalize that was requested before the phase was known, unless the replica is soaking
+  // and was not reverted.
   if (isFirst && (!isSoaking(state) || wasReverted)) withdraw(state, 'complete');
   if (control !== null) restoreControl(state, control);
 }
@@ -113,7 +116,8 @@ export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
 export function afterStep(state: ReplicaState, answer: StepAnswer, nowMs: number): void {
   const { follower } = answer;
   if (follower === undefined) return afterResult(state, answer, nowMs);
-  // The machine's clock has measured the step, and may have been set meanwhile.
+  // The machine's clock measured the step's duration, and that clock may have been adjusted during
+  // the step.
   const sinceMs = state.steps.timeline.at(-1)?.startedMs ?? nowMs;
   const beganMs = Math.max(sinceMs, nowMs - follower.tookMs);
   afterResult(state, answer, beganMs);
@@ -162,7 +166,10 @@ function afterResult(
   } else if (did === 'look' || did === 'rollback-look') forgetHolders(state);
 }
 
-/** A digest that differs says that the target was written to, not that a copy is bad. */
+/**
+ * Whether a difference in this phase means a bad copy. In the two digest phases, it only means that
+ * the target was written to.
+ */
 function isOfCopy(did: Phase): boolean {
   return did !== 'rollback-digest' && did !== 'forward-digest';
 }
@@ -202,8 +209,8 @@ export function afterProbe(state: ReplicaState, failure: string | null): void {
 }
 
 /**
- * Waits for an agent or storage host that does not respond, whatever the call was.
- * @returns whether that is the failure
+ * Waits for an agent or storage host that does not respond, whatever the call was. @returns whether
+ * the failure was such a missing response
  */
 export function afterSilence(
   { machine, waiting }: ReplicaState,
@@ -219,8 +226,8 @@ export function afterSilence(
 }
 
 /**
- * Decides what follows a failed step or change of direction, once the record was read again.
- * @param isResumed an operator has resumed since it began, so it is tried again
+ * Decides what follows a failed step or change of direction, once the record was read again. @param
+ * isResumed an operator has resumed since the step began, so the step is retried
  */
 export function afterFailure(
   state: ReplicaState,
@@ -256,16 +263,18 @@ export function afterFailure(
   }
 }
 
-/** The policy's finalize has found the node unhealthy, so the soak continues with its probes. */
+/**
+ * Whether an automatic finalize found the node unhealthy. The soak then continues with its probes.
+ */
 function isFailedProbe({ decided }: ReplicaState, { code }: Failure): boolean {
   const { complete } = decided;
   return code === 'finalize.node-unhealthy' && complete === null;
 }
 
 /**
- * A refused step must not leave the node down (AVAIL-3). A migration then rolls back, and a
- * rollback is suspended, because the steps of both ways check the copy before they start a node.
- * @returns whether it has changed the direction
+ * Changes direction after a refused step, which must not leave the node down (AVAIL-3). A forward
+ * migration then rolls back, and a rollback is suspended. That is safe because the steps of both
+ * directions check the copy before they start a node. @returns whether the direction has changed
  */
 function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   const { reason, forbidsStart } = failure;

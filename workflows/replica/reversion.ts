@@ -1,7 +1,7 @@
 /**
  * A migration whose machine was reverted to an earlier state, such as a disk snapshot, changes
- * nothing until an operator has ended or continued it (CUT-20). One that continues forgets every
- * check, permission and probe. Pure.
+ * nothing until an operator has ended or continued the migration (CUT-20). A migration that
+ * continues forgets every check, permission and probe. Pure.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
@@ -31,7 +31,8 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
   const { recordedReason = '' } = state.steps;
   const recorded =
     view?.rollingBack === true ? { by: 'quorumshift', reason: recordedReason } : null;
-  // The record is read first, and what the earlier wait advises is refused meanwhile.
+  // Clear the earlier wait, because the requests that it advises are refused until the record has
+  // been read.
   const isOutdated = state.waiting !== null && machine.away === null && !isReverted(state);
   if (isOutdated) state.waiting = null;
   state.reversion = {
@@ -49,7 +50,7 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
       : { is: 'unread', isContested: false };
 }
 
-/** The status shows where the machine is now. */
+/** Makes the status show the reverted machine's current record. */
 export function showFound(state: ReplicaState, found: BindingView | null): void {
   const { view, input } = state;
   const none = { migrationId: null, phase: null, proof: null, rollingBack: false };
@@ -89,7 +90,10 @@ export function whileReverted(state: ReplicaState): ReplicaAction | null {
   });
 }
 
-/** A rollback continues as a rollback, if the machine still has something to roll back. */
+/**
+ * Continues the migration after a revert. A rollback continues as a rollback if the machine still
+ * has something to roll back.
+ */
 export function continueReverted(state: ReplicaState, by: string): void {
   const { reversion, machine } = state;
   if (reversion?.isAllowed !== false || machine.ownership.is !== 'read') return;
@@ -123,7 +127,10 @@ export function endReverted(state: ReplicaState): void {
   if (isReverted(state) && view?.phase === null) state.view = { ...view, phase: 'ended' };
 }
 
-/** The same for a run that never saw the migration in the record, and so has no view to change. */
+/**
+ * Whether a revert has erased the migration (see {@link endReverted}) in a run that never saw the
+ * migration in the record, and so has no view to change.
+ */
 export function hasEndedErased(state: ReplicaState): boolean {
   const { view, outcome, machine, reversion } = state;
   const isRead = machine.ownership.is === 'read' && reversion?.obstacle === null;

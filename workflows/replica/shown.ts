@@ -1,4 +1,4 @@
-/** What a migration's status, its result and Temporal's lists show. */
+/** Publishes a migration's state in its status, its result and Temporal's lists. */
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
@@ -46,7 +46,10 @@ export function showReplica(state: ReplicaState): () => boolean {
   return keepShown(state.searchAttributes, { values, isOver: () => state.stage === 'ended' });
 }
 
-/** A copy that is paused is still a running step, so the workflow has no wait. */
+/**
+ * The migration's state in Temporal's lists. A paused copy is still a running step, so the workflow
+ * has no wait for that pause.
+ */
 function listedState(state: ReplicaState): string {
   const { waiting, stage } = state;
   if (waiting !== null) return `waiting-${waiting.kind}`;

@@ -2,8 +2,8 @@
  * Counts the time of a soak (CUT-25). Only time with probes counts, so the soak stands still while
  * the control plane is down or asleep, the agent is unreachable, or the migration is paused.
  *
- * Time is counted in stretches, each from one answered probe to the next. A stretch is lost as a
- * whole if its next probe, or the soak's end, is noticed too late. Pure.
+ * Time is counted in intervals, each from one answered probe to the next. A whole interval does not
+ * count if its next probe, or the soak's end, is noticed too late. Pure.
  */
 import type { KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import { backdateSoak } from './parts/steps.ts';
@@ -18,7 +18,7 @@ export function soakEndsMs({ soak, input }: ReplicaState, nowMs: number): number
   return (soak.startedMs ?? nowMs) + input.policy.soakSeconds * 1000 + (soak.unwatchedMs ?? 0);
 }
 
-/** Call it before each decision. */
+/** Updates the counted time of the soak. Call this function before each decision of the loop. */
 export function countSoak(state: ReplicaState, nowMs: number): void {
   const { soak } = state;
   const { probeEverySeconds, soakSeconds } = state.input.policy;
@@ -34,7 +34,9 @@ export function countSoak(state: ReplicaState, nowMs: number): void {
   } else if (nowMs >= endsMs) soak.isOver = true;
 }
 
-/** Notes the answer to a probe, whatever it has found. @param askedMs when it was sent */
+/**
+ * Records that a probe was answered, whatever its result. @param askedMs when the probe was sent
+ */
 export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number): void {
   const { soak } = state;
   // The answer may have waited for a control plane that was asleep.
@@ -57,7 +59,8 @@ export function countedSoak(state: ReplicaState): CountedSoak | undefined {
   const wholeMs = state.input.policy.soakSeconds * 1000;
   if (isOver) return { startedMs, watchedMs: startedMs + wholeMs, unwatchedMs: 0 };
   const soak = { startedMs, watchedMs: watchedMs ?? startedMs, unwatchedMs };
-  // While the soak stands still, both times grow with each decision.
+  // While the soak stands still, `watchedMs` and `unwatchedMs` both grow with each decision, so
+  // return values that stay constant.
   return isUnwatched
     ? { startedMs, watchedMs: startedMs + countedMsOf(soak), unwatchedMs: 0 }
     : soak;
@@ -67,7 +70,10 @@ export function countedMsOf({ startedMs, watchedMs, unwatchedMs }: CountedSoak):
   return watchedMs - startedMs - unwatchedMs;
 }
 
-/** The soak as the store keeps it, which changes only once in a twentieth of its length. */
+/**
+ * Rounds the counted time down to a twentieth of the soak's length, so that the stored value rarely
+ * changes.
+ */
 export function roundedSoak({ input }: ReplicaState, soak: CountedSoak): CountedSoak {
   const [wholeMs, countedMs] = [input.policy.soakSeconds * 1000, countedMsOf(soak)];
   const stepMs = Math.max(1, Math.ceil(wholeMs / storedSteps));
@@ -75,7 +81,7 @@ export function roundedSoak({ input }: ReplicaState, soak: CountedSoak): Counted
   return { startedMs: soak.startedMs, watchedMs: soak.startedMs + storedMs, unwatchedMs: 0 };
 }
 
-/** Adds the time that an earlier workflow has counted to the soak that this one has begun. */
+/** Adds the soak time that an earlier workflow has counted to the current workflow's soak. */
 export function restoreSoak(state: ReplicaState, earlier: CountedSoak): void {
   const { soak, input } = state;
   const { startedMs, watchedMs, unwatchedMs } = earlier;
@@ -90,7 +96,9 @@ export function restoreSoak(state: ReplicaState, earlier: CountedSoak): void {
   backdateSoak(state, startedMs);
 }
 
-/** Begins a stretch. The time of a comparison counts as a whole, and no probe runs during it. */
+/**
+ * Begins a new interval. The whole time of a comparison counts, although no probe runs during it.
+ */
 export function noteWatched({ soak }: ReplicaState, nowMs: number): void {
   if (soak.watchedMs !== undefined) soak.watchedMs = nowMs;
   delete soak.isUnwatched;

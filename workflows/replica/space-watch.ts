@@ -1,7 +1,7 @@
 /**
  * Watches a nearly full disk while the node runs on its target (SPACE-6). Each probe reports
- * whether it is. The watch continues during every other wait, because a full disk crashes the node
- * and refuses its rollback, and a trim is then the way out.
+ * whether the disk is nearly full. The watch continues during every other wait, because a full disk
+ * crashes the node and prevents its rollback, and a trim is then the way out.
  */
 import type { Finding, SpaceAnswer } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -23,7 +23,10 @@ import { addresseeOf } from './step-request.ts';
 /** A burst of writes can fill a small disk between two probes. */
 const watchEveryMs = 10_000;
 
-/** The watch or a trim if one is due; otherwise `action`, with a wait cut short for them. */
+/**
+ * Returns `watch-space` if a check or a trim is due. Otherwise returns `action`, and shortens a
+ * wait so that it ends at the next check.
+ */
 export function watchingSpace(
   state: ReplicaState,
   action: ReplicaAction,
@@ -84,8 +87,8 @@ export function noteFreeSpaceOfStep(state: ReplicaState, result: StepResult): vo
 }
 
 /**
- * Describes the shortage of space. Null unless the disk is low. A trim that has failed is offered
- * again only by a resume.
+ * Describes the shortage of space. Null unless the disk is low. A failed trim is offered again only
+ * after a resume.
  */
 export function lowSpaceOf(state: ReplicaState): LowSpace | null {
   const { low = null, failedTrim } = state.space ?? {};

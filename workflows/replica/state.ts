@@ -1,6 +1,7 @@
 /**
- * The state of a migration: its machine's record as last read, and the requests. It is plain JSON.
- * checkpoint.ts says which of it outlives the workflow. The class only provides initial values.
+ * The state of a migration: its machine's record as last read, and the requests. The state is plain
+ * JSON, and checkpoint.ts says which parts outlive the workflow. The class only provides initial
+ * values.
  */
 import type {
   BindingView,
@@ -54,7 +55,7 @@ import { Trouble, type Problem } from './parts/trouble.ts';
 export const never = Number.MAX_SAFE_INTEGER;
 
 export class ReplicaState {
-  /** Its workflow id. */
+  /** The migration's workflow id. */
   readonly subject: string;
   readonly input: MigrationInput;
   readonly inputDigest: string;
@@ -62,7 +63,10 @@ export class ReplicaState {
   readonly searchAttributes: readonly string[];
   /** Whether the installation has a control store. Without one, nothing is audited or notified. */
   readonly hasStore: boolean;
-  /** It writes each request and decision to the audit log. A member's rollout does that. */
+  /**
+   * Whether the migration writes each request and decision to the audit log. For a member, the
+   * rollout writes them instead.
+   */
   readonly isAudited: boolean;
   /** When the migration first began. */
   startedMs: number;
@@ -92,7 +96,7 @@ export class ReplicaState {
   readonly locks = new LockState();
   readonly rollout: RolloutLink;
 
-  // Changed in parts/.
+  // Only the files in parts/ change the following fields.
   readonly controls: Readonly<Controls>;
   readonly decided: Readonly<Decided> = new Decided();
   readonly trouble: Readonly<Trouble> = new Trouble();
@@ -100,16 +104,18 @@ export class ReplicaState {
 
   // The control store, as in a rollout.
   readonly storing: Storing = { stage: 'reading', version: 0 };
-  /** What an earlier workflow's checkpoint has, until this one owns the replica. */
+  /**
+   * The progress from an earlier workflow's checkpoint, kept until this workflow owns the replica.
+   */
   earlier?: KeptProgress;
-  /** Changed in decisions.ts. */
+  /** Only decisions.ts changes the ledger. */
   decisions: Ledger = [];
   readonly freezes = new Freezes();
   gateNames?: MigrationGates;
   readonly gates = new Gates();
   /** The pending audit lines, and whether the store answers. */
   readonly log: LogState<never> = { lines: [], problem: null };
-  /** What has been notified. */
+  /** The notifications that have been sent. */
   readonly notices: { readonly events: Notified; readonly problem: Told } = {
     events: {},
     problem: { members: [], remedy: '', atMs: 0 },
@@ -145,13 +151,15 @@ export class ReplicaState {
   }
 }
 
-/** Whether the agent may start the stopped node by itself, and whether it has (AVAIL-6). */
+/** Whether the agent may start the stopped node by itself, and whether it has done so (AVAIL-6). */
 export interface RescueState {
-  /** The node is rescued even without a setting, unless its agent has declined that. */
+  /**
+   * The node is rescued even if the policy has no rescue setting, unless the agent has declined.
+   */
   isDefault: boolean;
   /** See {@link MigrateReplicaRequest}. */
   readonly holdsForWindow: boolean;
-  /** Its rollback is a rescue. */
+  /** The migration's rollback is a rescue. */
   isRescued: boolean;
   /** The last rescue that this workflow has found when it took its replica back. */
   found?: FoundRescue;
@@ -160,7 +168,7 @@ export interface RescueState {
 export class MachineState {
   /** The id of the machine's agent; null if none has answered yet. */
   agentId: string | null = null;
-  /** The agent's computer; absent until one has answered. */
+  /** The computer that the agent runs on; absent until an agent has answered. */
   computer?: string;
   /** The agent is or may be older than the previous release (earlier-agent.ts). */
   outdated?: { readonly sinceMs: number; readonly readMs: number };
@@ -171,7 +179,7 @@ export class MachineState {
     /** When the next roll call is due, and how long that is after the last one. */
     readonly atMs: number;
     readonly afterMs: number;
-    /** Computers that have answered side by side with another one. */
+    /** The computers that have answered for the machine at the same time as another computer. */
     readonly clones: readonly string[];
   };
   /**
@@ -181,7 +189,7 @@ export class MachineState {
   away: { readonly what: 'agent' | 'storage host'; readonly retryAtMs: number | null } | null =
     null;
   ownership: Ownership = { is: 'unread', isContested: false };
-  /** The lease that a rescue has ended, as a keep-alive has found. */
+  /** The lease that a rescue has ended, according to the answer to a keep-alive. */
   lostLease?: number;
   isChecked = false;
   /** When the preflight ended. */
@@ -236,11 +244,17 @@ export class SoakState {
   failures = 0;
   /** The problem that the last probe or comparison found; null if none. */
   problem: string | null = null;
-  /** The last probe found the setting of the store reverted, which fails no probe (SITE-7). */
+  /**
+   * Set if the last probe found that the node's store setting was reverted. This does not fail the
+   * probe (SITE-7).
+   */
   setting?: Finding | undefined;
-  /** What the last probe has seen of a node that was not seen after its start (SITE-18). */
+  /** The last probe's sighting of a node that could not be seen after its start (SITE-18). */
   seen?: Sighting | undefined;
-  /** The machine has last reported a full target or a slow mirror. Only the status uses it. */
+  /**
+   * Set if the machine last reported a full target or a slow mirror. Only the status uses this
+   * finding.
+   */
   writes?: Finding | undefined;
   /** `unhealthy-node` was allowed, and no finalize has been refused since. */
   mayBeUnhealthy?: boolean;
@@ -248,13 +262,13 @@ export class SoakState {
   isUnanswered?: true;
   /** The time until which soak-time.ts has counted. */
   watchedMs?: number;
-  /** The time without probes, by which the soak is longer. */
+  /** The time without probes, which extends the soak. */
   unwatchedMs?: number;
   /** The soak stands still until a probe is answered. */
   isUnwatched?: true;
-  /** An earlier workflow began it, and its time is unknown. */
+  /** An earlier workflow began the soak, and the time that it counted is unknown. */
   isCountedAnew?: true;
-  /** Its whole time has been counted. */
+  /** The soak's whole time has been counted. */
   isOver?: true;
 }
 
@@ -264,11 +278,11 @@ interface WatchedSpace extends TightSpace {
   failedTrim?: { readonly reason: string; readonly resumes: number };
 }
 
-/** Locks of Raft groups: one voter of a group is at risk at a time. */
+/** The locks of Raft groups, which ensure that only one voter of a group is at risk at a time. */
 export class LockState {
   /** Groups in the replica's process; null if unknown. */
   groups: readonly string[] | null = null;
-  /** The last of those, whose freezes count also while no lock is held. */
+  /** The last known `groups`. Their freezes apply even while no lock is held. */
   known?: readonly string[];
   held: readonly GroupLock[] = [];
   /** The locks of an earlier run, which was terminated before it released them. */
@@ -292,17 +306,20 @@ export interface GroupLock {
 export class RolloutLink {
   /** The rollout's workflow id; null if there is none, or it has released this migration. */
   coordinator: string | null;
-  /** Whether a rollout began the migration, which then never stops its member by itself. */
+  /**
+   * Whether a rollout began the migration. Such a migration never stops its member without the
+   * rollout's permission.
+   */
   readonly isMember: boolean;
   /** See {@link MigrateReplicaRequest}. */
   declare hasFinalizeGate?: true;
-  /** No workflow ran under the id at the last report. */
+  /** The rollout's workflow was not running when the last report was sent. */
   isGone = false;
   /** Counts the rollout's requests for a report. */
   asked = 0;
   /** Another rollout, which gets one report. */
   asker: string | null = null;
-  /** Number of the newest report: above those of every earlier run. */
+  /** The number of the newest report, which is higher than the numbers of every earlier run. */
   reports: number;
   /** The time until which the rollout allows the replica to be stopped. */
   mayStopUntilMs = 0;
@@ -319,7 +336,10 @@ export class RolloutLink {
   }
 }
 
-/** The migration's position according to a record. No open migration counts as `ended`. */
+/**
+ * The migration's position according to a record. A record without an open migration has the phase
+ * `ended`.
+ */
 export function positionOf({ phase, direction, mode = 'stopped' }: BindingView): Position {
   return { phase: phase ?? 'ended', direction, mode };
 }
@@ -328,7 +348,7 @@ export function phaseOf({ view }: ReplicaState): Phase | null {
   return view?.phase ?? null;
 }
 
-/** Whether the replica soaks, also while both instances are compared during the soak. */
+/** Whether the replica is soaking, including during a comparison of both instances in the soak. */
 export function isSoaking(state: ReplicaState): boolean {
   const phase = phaseOf(state);
   return phase === 'soak' || phase === 'soak-validate';
@@ -343,7 +363,10 @@ export function canRollBack({ view }: ReplicaState): boolean {
   return view !== null && rollbackStart(positionOf(view)) !== null;
 }
 
-/** Whether a rollback is possible before the migration owns its replica, as while it waits. */
+/**
+ * Whether a rollback is possible before the migration owns its replica, for example while it waits
+ * to begin.
+ */
 export function canRollBackUnowned({ view, stage, machine, input }: ReplicaState): boolean {
   if (view !== null || stage !== 'preflight') return false;
   const found = foundRecord(machine);
@@ -367,7 +390,7 @@ export function modeOf({ view, machine }: ReplicaState): MigrationMode {
   return view?.mode ?? machine.mode;
 }
 
-/** The problem that keeps the soak from ending well; null if there is none. */
+/** The problem that keeps the soak from succeeding; null if there is none. */
 export function soakProblemOf({ soak, node }: ReplicaState): string | null {
   const reverted = soak.setting?.ok === false ? soak.setting.measured : null;
   return soak.problem ?? node.seal?.reason ?? reverted;
@@ -397,7 +420,7 @@ export function requestedDirection(state: ReplicaState): 'forward' | 'rollback' 
   return state.decided.rollback !== null && canRollBack(state) ? 'rollback' : null;
 }
 
-/** Whether the replica's Raft group may not lose another voter now. */
+/** Whether the member is at risk, so that its Raft group must not lose another voter now. */
 export function isAtRisk(state: ReplicaState): boolean {
   return isInTransition(phaseOf(state)) || requestedDirection(state) !== null;
 }

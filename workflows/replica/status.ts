@@ -77,13 +77,15 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
   };
 }
 
-/** A step that runs hides the wait for a local pause, so the status asks the machine. */
+/**
+ * A running step hides the wait for a local pause, so the status reads that pause from the machine.
+ */
 function shownAccount(state: ReplicaState): Account {
   const isHidden = state.controls.localPause !== undefined && state.waiting?.code !== pausedLocally;
   return { ...replicaAccount(state), ...(isHidden && { ask: state.input.host }) };
 }
 
-/** What the steps and the soak have found at the site since the preflight. */
+/** The warnings that the steps and the soak have found on the machine since the preflight. */
 function laterWarnings(state: ReplicaState): Finding[] {
   const ofSteps = state.steps.results.flatMap((result) => {
     const measured = warningOf(result);

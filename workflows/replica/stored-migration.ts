@@ -1,4 +1,6 @@
-/** A migration reads what the control store has for it, and keeps the store informed (OPS-16). */
+/**
+ * Reads a migration's state from the control store, and keeps the stored state up to date (OPS-16).
+ */
 import { condition } from '@temporalio/workflow';
 
 import { runIdOf } from '../../core/ids.ts';
@@ -40,7 +42,10 @@ export class StoredMigration {
     return { subject: this.#state.subject, id: this.#state.input.migrationId };
   }
 
-  /** @returns the wait before the workflow's first decision, if there is one */
+  /**
+   * Starts reading the run from the store. @returns a promise to await before the workflow's first
+   * decision; null if there is nothing to read
+   */
   read(): Promise<unknown> | null {
     const state = this.#state;
     if (!state.hasStore || state.storing.stage !== 'reading') return null;
@@ -65,7 +70,10 @@ export class StoredMigration {
     return this.#state.log.lines.length === 0 && this.#isStored();
   }
 
-  /** Null if there is no store. @returns whether it has every request */
+  /**
+   * Waits briefly until the store has every request. @returns whether the store has them all; null
+   * if there is no store
+   */
   untilRequestsStored(): Promise<boolean> | null {
     const { hasStore, log, storing } = this.#state;
     return hasStore

@@ -47,7 +47,7 @@ export async function migrateReplica(
   found?: Found,
 ): Promise<MigrateReplicaResult> {
   const { state, log, kept } = begin(argument, found);
-  // A cancelled workflow, too, ends with its result: how the replica was left.
+  // A cancelled workflow also ends with a result, which says in which state the replica was left.
   return CancellationScope.nonCancellable(() => migrate(state, log, kept));
 }
 
@@ -96,7 +96,7 @@ async function migrate(
   log.ended();
   if (state.decided.abandon !== null && mayBeRescued(state)) await tellOfAbandon(state);
   // A replica in transition keeps its locks. The lock's workflow checks this machine when another
-  // migration requests one.
+  // migration requests the lock.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   await kept.untilWritten();
   await lastNotice();

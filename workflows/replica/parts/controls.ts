@@ -1,4 +1,7 @@
-/** A migration's throttle, its overrides and its local pause. control.ts tells the machine. */
+/**
+ * A migration's throttle, its overrides and its local pause. control.ts sends the throttle and the
+ * holds to the machine.
+ */
 import type { LocalPause, MachineNotes } from '../../../core/migration/machine-notes.ts';
 import { addOverrides, type Override, type SiteTerms } from '../../../core/migration/overrides.ts';
 import type { MigrateReplicaRequest } from '../../messages.ts';
@@ -6,16 +9,19 @@ import type { MigrateReplicaRequest } from '../../messages.ts';
 export class Controls {
   /** The ids of the rollout's holds that do not delay this migration (decisions.ts). */
   passed: readonly string[] = [];
-  /** The pause on its machine, and when it was first and last seen (local-pause.ts). */
+  /** The local pause on the machine, and when it was first and last seen (local-pause.ts). */
   localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   bytesPerSecond: number | null;
-  /** Counts the changes of its holds and its throttle, so that the machine is sent the newest. */
+  /**
+   * Counts the changes of the holds and the throttle, so that the machine is sent the newest
+   * values.
+   */
   version = 0;
-  /** Until this workflow knows the throttle itself, that of the machine applies. */
+  /** Whether this workflow knows the throttle. Until it does, the machine's throttle applies. */
   isLimitKnown = false;
   /** This workflow has received a throttle, which is newer than a stored one. */
   isThrottled = false;
-  /** Counts the resumes. A step that fails after one is tried again. */
+  /** The number of resumes. A step that fails is retried if a resume arrived while it ran. */
   resumes = 0;
   site: SiteTerms;
 
@@ -39,13 +45,13 @@ export function countResume({ controls }: Whole): void {
   controls.resumes += 1;
 }
 
-/** Takes the throttle that the machine has, unless this workflow knows one. */
+/** Adopts the machine's throttle, unless this workflow already knows the throttle. */
 export function restoreLimit({ controls }: Whole, limit: number | null): void {
   if (!controls.isLimitKnown) controls.bytesPerSecond = limit;
   controls.isLimitKnown = true;
 }
 
-/** @param isStored it is that of an earlier workflow */
+/** @param isStored the limit comes from an earlier workflow */
 export function throttleTo({ controls }: Whole, limit: number | null, isStored = false): void {
   if (isStored && controls.isThrottled) return;
   controls.bytesPerSecond = limit;
@@ -61,7 +67,10 @@ export function allowOverrides({ controls }: Whole, names?: readonly Override[])
   controls.site = addOverrides(controls, names);
 }
 
-/** Takes the local pause, or its end, from an answer of the machine. */
+/**
+ * Updates the local pause from an answer of the machine, which may also show that the pause has
+ * ended.
+ */
 export function noteLocalPause({ controls }: Whole, { localPause }: MachineNotes): void {
   const { sinceMs = Date.now() } = controls.localPause ?? {};
   if (localPause === undefined) delete controls.localPause;

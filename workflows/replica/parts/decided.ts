@@ -1,11 +1,14 @@
-/** What operators, the rollout or the migration itself have decided, until it is carried out. */
+/**
+ * The decisions of operators, the rollout or the migration itself that have not been carried out
+ * yet.
+ */
 import type { ProofName } from '../../../activities/messages/migration.ts';
 import type { Decision } from '../../../core/decisions/decision.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
 import type { Reasoned } from '../../messages.ts';
 
 export interface Requested extends Reasoned {
-  /** It is an order of the rollout, which stores it. */
+  /** The request is an order of the rollout, and the rollout stores it. */
   readonly isOrdered?: true;
 }
 
@@ -26,7 +29,7 @@ export class Decided {
   /** Why the last approval expired unused. */
   expired: string | null = null;
   rollback: Requested | null = null;
-  /** The cancel of a rollback. */
+  /** The request to cancel a rollback. */
   forward: Reasoned | null = null;
   /** The loss that an operator has accepted, until the machine has recorded it. */
   acceptance: Acceptance | null = null;
@@ -39,13 +42,13 @@ export class Decided {
 type Whole = { readonly decided: Decided };
 type Name = Exclude<keyof Decided, 'expired' | 'cancelled'>;
 
-/** Replaces an earlier decision of that kind. */
+/** Records a decision, replacing any earlier decision of that kind. */
 export function decide<One extends Name>({ decided }: Whole, name: One, given: Decided[One]): void {
   decided[name] = given;
   if (name === 'approval') decided.expired = null;
 }
 
-/** An earlier decision of that kind stands. */
+/** Records a decision, unless there is already a decision of that kind. */
 export function decideFirst<One extends Name>(state: Whole, name: One, given: Decided[One]): void {
   if (state.decided[name] === null) decide(state, name, given);
 }

@@ -1,4 +1,4 @@
-/** A migration's failures, and what it has tried by itself to keep its node up (AVAIL-3). */
+/** A migration's failures, and its automatic attempts to keep the node up (AVAIL-3). */
 import type { Loss } from '../../../core/migration/losses.ts';
 import type { Phase } from '../../../core/phases.ts';
 import type { Restart } from '../../../schemas/checkpoint/kept-run.ts';
@@ -12,15 +12,24 @@ export class Trouble {
   problem: Problem | null = null;
   /** The losses that an operator may accept to end `problem`. */
   choices: readonly Loss[] = [];
-  /** When the record was last read during `problem`, which an adoption on the machine ends. */
+  /**
+   * When the record was last read during `problem`. The record is polled because an adoption on the
+   * machine ends the problem.
+   */
   recordReadMs = 0;
-  /** During `problem`, while repeated-start.ts repeats a start that failed in the rollback. */
+  /** Set during `problem` while repeated-start.ts repeats a start that failed in the rollback. */
   restart?: Restart | undefined;
   /** A repeated start has succeeded, and no operator has resumed after the first failure yet. */
   isRestarted = false;
-  /** It has changed direction by itself after a refused step, as it does once for each request. */
+  /**
+   * The migration has changed direction automatically after a refused step. It does so at most once
+   * for each request.
+   */
   hasTurned = false;
-  /** The phase whose failure an operator has resumed, until its step has answered. */
+  /**
+   * The phase in which an operator resumed after a failure. Cleared once that phase's step has
+   * answered.
+   */
   resumedIn: Phase | null = null;
   /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
   suspended?: { readonly rollback: Reasoned; readonly problem: Problem } | undefined;
@@ -34,13 +43,16 @@ export function noteProblem({ trouble }: Whole, problem: Problem, choices = trou
   Object.assign(trouble, { problem, choices, suspended: undefined });
 }
 
-/** The failure needs no operator after all. */
+/** Clears a failure that needs no operator after all. */
 export function dropProblem({ trouble }: Whole): void {
   trouble.problem = null;
   trouble.restart = undefined;
 }
 
-/** An operator has answered the failure, so the migration may turn by itself once more. */
+/**
+ * Clears a failure that an operator has answered. The migration may then change direction
+ * automatically once more.
+ */
 export function answerProblem(state: Whole): void {
   if (state.trouble.problem !== null) allowTurn(state);
   dropProblem(state);
@@ -51,7 +63,7 @@ export function noteResumed({ trouble }: Whole, phase: Phase | null): void {
   if (trouble.problem !== null) trouble.resumedIn = phase;
 }
 
-/** A step has answered, so the last question is over. */
+/** Clears the offered choices and the resumed phase, because a step has answered. */
 export function forgetQuestion({ trouble }: Whole): void {
   trouble.choices = [];
   trouble.resumedIn = null;
@@ -91,7 +103,7 @@ export function askAfter(
   trouble.problem = problem;
 }
 
-/** The machine has lost the steps that had failed. */
+/** Forgets the failed steps after a revert, because the machine has lost them. */
 export function forgetTrouble({ trouble }: Whole): void {
   Object.assign(trouble, { choices: [], suspended: undefined, hasTurned: false });
 }
