@@ -1,7 +1,8 @@
 /**
- * Decides whether a run may still begin (OPS-13). Temporal keeps no time of a pause, so a client
- * signals the runs that exist at that moment. The run also reads its schedule before each attempt,
- * because a client may die first, and anyone can pause a schedule in Temporal itself.
+ * Decides whether a run may still begin (OPS-13). Temporal does not record when a schedule was
+ * paused, so a client signals the runs that exist at that moment. The run also reads its schedule
+ * before each attempt, because a client may die first, and anyone can pause a schedule in Temporal
+ * itself.
  */
 import { workflowInfo } from '@temporalio/workflow';
 
@@ -22,7 +23,7 @@ export class RunPermit {
   isTriggeredInPause: boolean | undefined;
   /** An id that no rollout of the fleet had at the last reading. */
   freeRolloutId: string | undefined;
-  /** What the store had against the run at the last reading. */
+  /** The freeze or hold that blocked the run at the last reading. */
   obstacle: ScheduleAnswer['obstacle'];
   readonly #schedule: string;
   readonly #fleet: string;
@@ -36,13 +37,13 @@ export class RunPermit {
     this.isTriggeredInPause = isTriggeredInPause;
     this.stop = run.stop ?? null;
     const onStop = onSignal(scheduleStoppedSignal, ({ how, atMs }) => {
-      // The client's clock may be ahead, and the workflow's is late if no worker ran.
+      // The client's clock may be ahead, and the workflow's clock is behind if no worker ran.
       this.stop = { how, atMs: Math.min(atMs, Date.now()) };
     });
     serveSignals(run, [onStop]);
   }
 
-  /** Null if the run may begin now. */
+  /** Why the run may not begin; null if it may begin now. */
   async refusal(rolloutId: string): Promise<ScheduleStop['how'] | null> {
     const { workflowId, startTime, lastResult } = workflowInfo();
     const found = await storeCalls().describeSchedule({

@@ -1,6 +1,6 @@
 /**
  * One run of a schedule: rolls the fleet out under an id that is derived from the scheduled time,
- * and lasts as long as that rollout, so that the schedule's overlap policy sees it.
+ * and lasts as long as that rollout, so that the schedule's overlap policy applies to the rollout.
  */
 import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import {
@@ -78,7 +78,10 @@ interface Context {
   readonly checkpoint: () => ScheduledRunCheckpoint;
 }
 
-/** A run that was handed over is not the parent of its rollout, so it asks for the result. */
+/**
+ * Polls for the rollout's result, because a run that was handed over is no longer the rollout's
+ * parent.
+ */
 async function untilEnded(
   { state, checkpoint }: Context,
   rolloutId: string,
@@ -118,7 +121,7 @@ async function runUnlessMissed(context: Context): Promise<ScheduledFleetResult> 
   return { ...(await giveUp(run, 'missed', why)), busyUntilMs };
 }
 
-/** Rolls the fleet out once no other rollout of it runs. */
+/** Starts the fleet's rollout once no other rollout of the fleet is running. */
 async function runInTurn(
   run: Run,
   { state, permit, checkpoint }: Context,
@@ -135,7 +138,8 @@ async function runInTurn(
     const { obstacle } = permit;
     if (obstacle !== undefined && 'freeze' in obstacle) return skipFor(run, obstacle);
     const ownId = permit.freeRolloutId ?? rolloutId;
-    // Temporal may start the rollout although this workflow is handed over before it hears of that.
+    // Record the id first, because Temporal may start the rollout, and this workflow may be handed
+    // over before it learns of the start.
     if (!obstacle) state.beganAs = ownId;
     // A run that waits for another rollout has its whole deadline afterwards.
     const started = obstacle ? null : await start(run, ownId, hasWaited ? undefined : dueMs);
@@ -214,7 +218,10 @@ async function giveUp(
   return { outcome: 'skipped', rolloutId, reason };
 }
 
-/** Whether an operator asked for this run. It waits for the store worker, as the rollout would. */
+/**
+ * Whether an operator asked for this run. The call waits for the store worker, as the rollout
+ * would.
+ */
 async function isTriggered(schedule: string): Promise<boolean> {
   const { triggered = [] } = await storeCalls().describeSchedule({
     schedule: scheduleId(schedule),
