@@ -13,7 +13,10 @@ import { untilNews } from './wait-for-event.ts';
 /** After this time, the store is reported as unavailable. */
 const patienceMs = 10_000;
 
-/** One line is written in milliseconds: an attempt that takes longer has lost its process. */
+/**
+ * The timeout for one line. A line is written in milliseconds, so an attempt that takes this long
+ * has lost its process.
+ */
 const lineMs = 10_000;
 
 /**
@@ -22,13 +25,18 @@ const lineMs = 10_000;
  */
 const refusedMs = 30_000;
 
-/** A missing pinned configuration may wait for days, and each attempt lengthens the history. */
+/**
+ * The longest delay between attempts while a pinned configuration is missing. That may last for
+ * days, and each attempt lengthens the history.
+ */
 const missingMs = 5 * 60_000;
 
-/** A decision whose line takes longer than this is based on facts that are too old by then. */
+/**
+ * If a decision's line takes longer than this to write, the facts behind the decision are too old.
+ */
 const freshMs = 2_000;
 
-/** While the store is unavailable, other work is decided again after this time. */
+/** While the store is unavailable, the loop decides again after this time. */
 const againMs = 60_000;
 
 const actions = new Map([
@@ -43,9 +51,9 @@ export function actionOf(request: string): string {
 }
 
 export interface LogState<Request> {
-  /** Oldest first; none of them is durable yet. */
+  /** The lines that are not durable yet, oldest first. */
   lines: readonly { readonly entry: AuditEntry; readonly request?: Request }[];
-  /** Why the store is waited for; null if it is not. */
+  /** Why the run is waiting for the store; null if it is not waiting. */
   problem: { readonly reason: string; readonly sinceMs: number } | null;
   /** Set while the store answers, but lacks the pinned configuration. */
   missing?: Omit<RolloutWaiting, 'kind'> | undefined;
@@ -83,9 +91,8 @@ export class AuditLog<Request> {
   }
 
   /**
-   * Adds the line of a request, which takes effect once that is durable.
-   * @param isAtOnce the request only pauses or rolls back, and safety must not depend on the audit
-   *   log
+   * Adds the line of a request. The request takes effect once the line is durable. @param isAtOnce
+   * the request only pauses or rolls back, and safety must not depend on the audit log
    */
   accept(entry: AuditEntry, request: Request, { isAtOnce }: { readonly isAtOnce: boolean }): void {
     if (isAtOnce) this.#apply(request);

@@ -1,7 +1,7 @@
 /**
  * Writes a run's checkpoint into its history, where the handover finds it without this release's
  * code and without the control store (OPS-24). A mark is the result of a local activity, so it is
- * written with the workflow task that has changed the state. It has only the changed fields,
+ * written with the workflow task that has changed the state. A mark has only the changed fields,
  * because the history of a soak would otherwise repeat the input with every probe.
  */
 import { CancellationScope, condition, proxyLocalActivities } from '@temporalio/workflow';
@@ -24,8 +24,8 @@ export function isCheckpoint<Argument extends object>(
 }
 
 /**
- * Runs alongside a workflow until it ends.
- * @param argument the workflow's own, which the first mark need not repeat if it is a checkpoint
+ * Writes a mark whenever the checkpoint changes, until the workflow ends. @param argument the
+ * workflow's argument. If it is a checkpoint, the first mark need not repeat it
  */
 export function keepMarked(argument: object, present: () => Checkpoint): void {
   const { markCheckpoint } = proxyLocalActivities<MarkActivities>({ startToCloseTimeout: 10_000 });
@@ -48,7 +48,9 @@ function markOf(before: object, now: Checkpoint): Mark {
   return { changed: Object.fromEntries(changed), removed: [...texts.keys()] };
 }
 
-/** The part of a workflow's state that holds what it has received, and has yet to apply. */
+/**
+ * The part of a workflow's state that holds the messages that were received but not yet applied.
+ */
 export interface Receiving<Request> {
   inbox: readonly InboxMessage[];
   operationIds: readonly string[];
@@ -56,7 +58,10 @@ export interface Receiving<Request> {
   readonly log: LogState<Request>;
 }
 
-/** The last line is omitted, because a workflow that continues the run ends it again. */
+/**
+ * Returns the pending messages and audit lines for a checkpoint. The `end` line is omitted, because
+ * the workflow that continues the run writes that line again.
+ */
 export function inFlightOf({
   inbox,
   operationIds,

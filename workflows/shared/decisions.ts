@@ -35,16 +35,22 @@ export interface Deciding {
 
 export type Decided = Readonly<Omit<Deciding, 'news'>>;
 
-/** A resume takes 20 ids, and must name every pause and stop of its run. */
+/**
+ * The most holds of one kind. A resume accepts at most 20 ids, and must name every pause and stop
+ * of its run.
+ */
 const mostHolds = 10;
 
-/** Each lift leaves a record, which a rollout sends to all its parts. */
+/**
+ * The ledger size at which pauses are refused. Each lift leaves a record, which a rollout sends to
+ * all its parts.
+ */
 const mostRecords = 2_000;
 
-/** An account shows the newest rollbacks and skips. */
+/** An account shows only this many of the newest rollbacks and skips. */
 const mostShown = 20;
 
-/** The reason in the audit log for which a new workflow of an abandoned run ends at once. */
+/** The audit log's reason when a new workflow of an abandoned run ends at once. */
 export const unliftedText = 'no request has named the earlier abandon';
 
 /** Merges another copy into the run's ledger. @returns the records that are new */
@@ -77,13 +83,13 @@ export function decidedOf({ decisions, subject }: Decided): Pick<Account, 'decid
   return decided.length === 0 ? {} : { decided };
 }
 
-/** The rollbacks, skips and abandons that stand about the run and its parts, for its report. */
+/** The standing rollbacks, skips and abandons of the run and its parts, for the run's report. */
 export function reportedDecisions({ decisions, subject }: Decided): Pick<RunEnding, 'decided'> {
   const decided = standingFor(within(decisions, subject), subject).filter((one) => !isHold(one));
   return decided.length === 0 ? {} : { decided };
 }
 
-/** Refuses a hold instead of dropping an earlier one. */
+/** Refuses a new hold if the run has too many, instead of dropping an earlier hold. */
 export function requireRoom(state: Decided, kind: Hold['kind']): void {
   const standing = ownHolds(state).filter((hold) => hold.kind === kind).length;
   const isFull = kind === 'paused' && state.decisions.length >= mostRecords;
@@ -93,9 +99,9 @@ export function requireRoom(state: Decided, kind: Hold['kind']): void {
 }
 
 /**
- * The ids of the decisions that a resume ends: those that it names, or else its caller's own
- * pauses of this run. They are chosen when the request arrives, so it ends no later decision.
- * @param undoable the ids of the rollbacks of its parts that may be named
+ * The ids of the decisions that a resume ends: those that it names, or else its caller's own pauses
+ * of this run. The ids are chosen when the request arrives, so the resume ends no later decision.
+ * @param undoable the ids of the rollbacks of the run's parts that may be named
  */
 export function endedBy(
   state: Decided,
@@ -129,8 +135,8 @@ export function requireNamed(
 }
 
 /**
- * The accounts that show a decision, a failure, or a node that is or may be down. Each keeps only
- * the holds of its own run.
+ * The accounts that show a decision, a failure, or a node that is or may be down. Each account
+ * keeps only the holds of its own run.
  */
 export function noteworthy(accounts: readonly Account[]): Account[] {
   return accounts.flatMap(({ startedMs: _startedMs, parent: _parent, ...given }) => {
@@ -146,8 +152,8 @@ export function isEventful({ holds, abandon, isDown, hasFailed }: Account): bool
 }
 
 /**
- * Who holds the run or its parts, and the command that lifts it, in the words of the status.
- * @param known the run's holds, which its own account omits until the store has answered
+ * Says who holds the run or its parts, and which command lifts the hold, in the same words as the
+ * status. @param known the run's holds, which its own account omits until the store has answered
  */
 export function pauseAdvice(
   known: readonly Hold[],

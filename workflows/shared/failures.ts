@@ -15,9 +15,9 @@ import type { Loss } from '../../core/migration/losses.ts';
 export interface Failure {
   readonly kind:
     | 'cancelled'
-    /** No agent took the call, or the one that did is gone. */
+    /** No agent took the call, or the agent that took it is gone. */
     | 'agent-away'
-    /** The agent answers, the storage host beside it does not. */
+    /** The agent answers, but the storage host on its machine does not. */
     | 'host-away'
     /** The agent that took the call is a clone, or has rebooted; nothing has changed. */
     | 'other-computer'
@@ -25,7 +25,10 @@ export interface Failure {
     | 'superseded'
     /** The window that the cutover was approved for has ended; nothing has changed. */
     | 'too-late'
-    /** The node was to be stopped only while it does not vote; nothing has changed. */
+    /**
+     * The node was only to be stopped if it does not vote, but it serves again; nothing has
+     * changed.
+     */
     | 'serves-again'
     | 'other';
   readonly reason: string;
@@ -34,7 +37,9 @@ export interface Failure {
   readonly code?: ErrorCode;
   /** The losses that the machine offers an operator to accept; absent if none. */
   readonly choices?: readonly Loss[];
-  /** The request that avoids those losses, if a repair and a resume do not. */
+  /**
+   * The request that avoids those losses, if a repair followed by a resume would not avoid them.
+   */
   readonly instead?: 'rollback';
   /** No node may be started before an operator has acted, in either direction (AVAIL-3). */
   readonly forbidsStart?: true;
@@ -64,7 +69,7 @@ export function failureOf(error: unknown): Failure {
   };
 }
 
-/** As {@link failureOf}, for a call to an agent whose reason an operator reads. */
+/** As {@link failureOf}, but names the machine in the reason if its agent does not answer. */
 export function failureOn(host: string, error: unknown): Failure {
   const failure = failureOf(error);
   if (failure.kind !== 'agent-away') return failure;

@@ -1,4 +1,4 @@
-/** Calls the gates' activities. No call fails, or waits long for the store worker. */
+/** Calls the gates' activities. The calls never throw, and never wait long for the store worker. */
 import { proxyActivities } from '@temporalio/workflow';
 
 import type { Finding, GateActivities, GateCheck } from '../../activities/contract.ts';
@@ -29,7 +29,10 @@ export function askGate(request: GateRequest): Promise<GateAnswer> {
     .catch(() => unknownAnswer(silent));
 }
 
-/** Finds the gates that are not defined, and asks the queries. It runs no webhook or command. */
+/**
+ * Finds the gates that are not defined, and runs the query gates. Webhook and command gates are not
+ * run.
+ */
 export async function checkGates(request: GateCheck): Promise<Finding[]> {
   if (namedGates(request.names).length === 0) return [];
   const remedy = 'make sure that "quorumshift control --config <file>" runs';

@@ -19,7 +19,10 @@ export function requireGate(subject: string, names: GateNames | undefined, gate:
   });
 }
 
-/** The record of the request. Empty if the gate is passed, because the first pass stands. */
+/**
+ * Builds the decision record for the request. Empty if the gate has already been passed, because
+ * the first pass stands.
+ */
 export function passOf(state: Decided, given: PassRequest & DecisionRequest): Decision[] {
   const { gate } = given;
   return isPassed(state, gate) ? [] : [{ ...decisionOf('passed', state.subject, given), gate }];
@@ -29,7 +32,9 @@ export function isPassed(state: Decided, gate: string): boolean {
   return passesOf(state).passedGates?.some((one) => one.gate === gate) === true;
 }
 
-/** The field of a status or a report. It includes the passes of a cluster's fleet. */
+/**
+ * The `passedGates` field of a status or a report, which includes the passes of a cluster's fleet.
+ */
 export function passesOf({ decisions, subject }: Decided): { passedGates?: readonly GatePass[] } {
   const passedGates = concerning(decisions, subject).flatMap(({ gate, by, reason }) =>
     gate === undefined ? [] : { gate, by, reason },

@@ -20,7 +20,10 @@ export class GateRounds {
     this.#state = state;
   }
 
-  /** Begins the round that a wait asks for, unless it has begun. Its end raises `news`. */
+  /**
+   * Begins the round that a wait asks for, unless that round is already running. The end of the
+   * round raises `news`.
+   */
   askFor({ ask }: { readonly do: string; readonly ask?: GateQuestion }): void {
     if (ask === undefined || this.#running.has(ask.moment)) return;
     this.#running.add(ask.moment);
@@ -55,8 +58,8 @@ export class GateRounds {
   }
 
   /**
-   * In the soak, all gates are asked at once. Otherwise a gate follows the pass of the last one.
-   * @param standing the gates that still count when the answers have arrived
+   * In the soak, all gates are asked at once. Otherwise each gate is asked only after the previous
+   * gate has passed. @param standing the gates that still count when the answers have arrived
    * @returns why the run must roll back; null if it need not
    */
   async #round(question: GateQuestion, standing = () => question.names): Promise<string | null> {
@@ -85,7 +88,8 @@ export class GateRounds {
     const { run, occasion, fleet, cluster, moment, members } = question;
     const last = recordOf(this.#state, moment, gate);
     const { passes = 0, fails = 0, unknowns = 0, failsInRow = 0 } = last ?? {};
-    // The store lacks the counts of a soak, and an old pass must not be repeated as a new one.
+    // In the soak, the request's id uses the time. The store lacks a soak's exact counts, and an
+    // old pass must not be repeated as a new answer.
     const turn = moment === 'soak' ? Date.now() : passes + fails;
     const id = sha256Text(JSON.stringify([run, moment, gate, occasion, turn])).slice(0, 32);
     const given = await askGate({ gate, id, fleet, cluster, moment, members });

@@ -11,14 +11,16 @@ import { passesOf } from './gate-passes.ts';
 
 export class Gates {
   progress: GateProgress = { answers: [], rounds: [], soakedMs: 0 };
-  /** A copy for the control store, which a pass in the soak rarely changes. */
+  /**
+   * A copy of `progress` for the control store. Most passes in the soak do not update this copy.
+   */
   stored?: GateProgress;
 }
 
 type Whole = { readonly gates: Readonly<Gates> };
 
 export interface GateQuestion extends GateSubject {
-  /** Without those that a person has let the run pass. */
+  /** The gates to ask, without those that a person has let the run pass. */
   readonly names: readonly string[];
   /** The run's workflow id and its own id. */
   readonly run: string;
@@ -41,7 +43,7 @@ export interface GateWait {
     readonly remedy: string;
   };
   readonly untilMs: number;
-  /** A gate has not passed. Otherwise the run only awaits an answer. */
+  /** True if a gate has not passed. False if the run only awaits an answer. */
   readonly isBlocked: boolean;
   /** The round that is due. */
   readonly ask?: GateQuestion;
@@ -77,7 +79,7 @@ function leftMs({ gates }: Whole, { policy }: GateQuestion): number {
   return policy.soakSeconds * 1000 - gates.progress.soakedMs;
 }
 
-/** When the gates are to be asked next, if the question stands until then. */
+/** When the gates are to be asked next, if the question still applies then. */
 export function dueMs(state: Whole, question: GateQuestion): number {
   const round = roundOf(state, question);
   if (question.names.length === 0) return Infinity;
@@ -93,7 +95,7 @@ export function dueMs(state: Whole, question: GateQuestion): number {
   return atMs + Math.min(longestAgainMs, againMs);
 }
 
-/** Null if the last round has passed, and is recent enough. */
+/** The wait for the gates. Null if the last round has passed, and is recent enough. */
 export function untilPassed(state: Whole, question: GateQuestion, nowMs: number): GateWait | null {
   const { moment, names, members, passCommand } = question;
   if (names.length === 0) return null;
@@ -116,7 +118,10 @@ export function untilPassed(state: Whole, question: GateQuestion, nowMs: number)
   return { do: 'wait', waiting: { kind: 'gate', reason, remedy }, isBlocked: true, ...next };
 }
 
-/** When the gates will have passed for the whole soak, if they keep passing; null if they have. */
+/**
+ * The time at which the gates will have passed for the whole soak, if they keep passing. Null if
+ * that time has come.
+ */
 export function gatedSoakEndsMs(
   state: Whole,
   question: GateQuestion,
@@ -192,13 +197,15 @@ export function shownGates(state: Whole & Decided): WithGates {
   return { ...(answers.length > 0 && { gates: answers }), ...passesOf(state) };
 }
 
-/** The field of a checkpoint. @param isForStore the copy that changes less often */
+/**
+ * The `gateProgress` field of a checkpoint. @param isForStore use the copy that changes less often
+ */
 export function keptGates({ gates }: Whole, isForStore = false): { gateProgress?: GateProgress } {
   const gateProgress = isForStore ? gates.stored : gates.stored && gates.progress;
   return gateProgress ? { gateProgress } : {};
 }
 
-/** What the run already knows is newer, and takes precedence. */
+/** Restores the gates' progress, unless the run already has answers, which are newer. */
 export function restoreGates({ gates }: { readonly gates: Gates }, kept?: GateProgress): void {
   if (kept !== undefined && gates.stored === undefined) gates.progress = gates.stored = kept;
 }

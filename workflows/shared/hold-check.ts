@@ -1,7 +1,7 @@
 /**
  * How every workflow learns of the holds that only the control store has: its freezes (OPS-21), and
- * the pauses and stops that were kept for it (OPS-20). While the store does not answer, the run's
- * `log.problem` says so, and the hold is `unknown`.
+ * the pauses and stops that were queued for the run (OPS-20). While the store does not answer, the
+ * run's `log.problem` says so, and the hold is `unknown`.
  */
 import { condition, defineSignal, setHandler, workflowInfo } from '@temporalio/workflow';
 
@@ -25,7 +25,10 @@ import { storeCalls } from './store-calls.ts';
 /** The store's last answer. */
 export class Freezes {
   known: readonly RunFreeze[] = [];
-  /** When it was requested, since the request may have waited for a worker. */
+  /**
+   * When the answer was requested. Its age counts from then, because the request may have waited
+   * for a worker.
+   */
   askedMs = 0;
   /** How far the store's clock, which decides a freeze's times, is ahead of the workflow's. */
   skewMs = 0;
@@ -39,12 +42,12 @@ interface Checking {
 
 type Known = { readonly freezes: Readonly<Freezes> };
 
-/** The one that ends last comes first. */
+/** The freezes that are in effect. The freeze that ends last comes first. */
 export function standingFreezes({ freezes }: Known, nowMs: number): RunFreeze[] {
   return standingAt(freezes.known, nowMs + freezes.skewMs);
 }
 
-/** Infinity if it lasts until it is lifted. */
+/** When the freeze ends by the workflow's clock; Infinity if it lasts until it is lifted. */
 export function freezeEndMs({ freezes }: Known, { untilMs }: Freeze): number {
   return (untilMs ?? Infinity) - freezes.skewMs;
 }
@@ -59,7 +62,7 @@ export function areHoldsFresh({ freezes }: Known, nowMs: number): boolean {
 }
 
 const firstPollMs = 5_000;
-/** 2,000 clusters that have waited for long then ask seven times a second. */
+/** At this interval, 2,000 waiting clusters send the store about seven requests a second. */
 const longestPollMs = 5 * 60_000;
 
 /** The pause between two questions, which is a fifth of the wait so far. */
@@ -69,7 +72,7 @@ export function pollAfterMs(waitedMs: number, longestMs = longestPollMs): number
 
 export interface HoldQuestion {
   readonly request: () => Pick<RecallRequest, 'id' | 'fleet' | 'freezesOf'>;
-  /** Whether the run waits for a freeze, so that the store is asked again and again. */
+  /** Whether the run waits for a freeze, in which case the store is polled. */
   readonly isFrozen: () => boolean;
   readonly longestPollMs?: number;
   /** Takes the store's decisions. Absent if the run gets those only at its start and by signals. */
@@ -89,8 +92,8 @@ export class HoldCheck {
 
   /**
    * Whether the action has to wait for the store's answer, which raises `news`. The store is asked
-   * outside the loop, so that a node that is down does not wait for it.
-   * @param action null if no hold concerns it
+   * outside the loop, so that a node that is down does not wait for the store. @param action null
+   * if no hold applies to the action
    */
   delays(action: HeldAction | null): boolean {
     if (action === null || areHoldsFresh(this.#state, Date.now())) return false;
@@ -131,8 +134,8 @@ export class HoldCheck {
 }
 
 /**
- * A client sends the signal after it has stored the hold, and so does the store worker.
- * @param runId a signal for another run of the same name is ignored
+ * Handles a queued hold. Both the client that stored the hold and the store worker send this
+ * signal. @param runId returns this run's id. A signal for another run of the same name is ignored
  */
 export function onKeptHold(runId: () => string, take: (hold: Hold) => void): SignalHandler {
   return onSignal(keptHoldSignal, ({ id, hold }) => {

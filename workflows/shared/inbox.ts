@@ -1,6 +1,6 @@
 /**
- * Delivers the messages that a run has brought along in its checkpoint. They are older than any
- * that Temporal has for this workflow, so they reach the same handlers first.
+ * Delivers the messages that a run's checkpoint contains. These messages are older than any that
+ * Temporal has for this workflow, so they are passed to the same handlers first.
  */
 import { defineSignal, setHandler, type SignalDefinition } from '@temporalio/workflow';
 

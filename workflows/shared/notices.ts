@@ -1,6 +1,6 @@
 /**
- * Tells somebody when a cluster rollout or a migration needs an operator, once for each event. The
- * notification goes through the store, and the workflow's own work never waits for it.
+ * Sends a notification when a cluster rollout or a migration needs an operator, once for each
+ * event. The notification goes through the store, and the workflow's own work never waits for it.
  */
 import { condition, workflowInfo } from '@temporalio/workflow';
 
@@ -9,16 +9,16 @@ import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import { ofRun, storeCalls } from './store-calls.ts';
 
 export interface NoticeEvent extends Omit<Notice, 'subject'> {
-  /** The same for as long as the event lasts. */
+  /** Identifies the event, and stays the same for as long as the event lasts. */
   readonly key: string;
   /** An event that is over within this time is not worth a notification. */
   readonly afterMs?: number;
 }
 
-/** By topic, the key of the event that was notified last. It is part of a workflow's state. */
+/** The key of the last notified event, by topic. This record is part of a workflow's state. */
 export type Notified = Record<string, string>;
 
-/** Null if the wait needs nobody. */
+/** The event to notify for a wait; null if the wait needs no person. */
 export function waitEvent(
   waiting: { readonly kind: string; readonly reason: string; readonly remedy: string } | null,
 ): NoticeEvent | null {
@@ -59,7 +59,10 @@ export function noticeIds(topic: string): (kind: Notice['kind']) => string {
   };
 }
 
-/** Runs alongside a workflow until it ends. @returns whether the present event has been notified */
+/**
+ * Sends a notification for each new event of the topic, until the workflow ends. @returns a
+ * function that tells whether the current event has been notified
+ */
 export function keepNotifying(
   notified: Notified,
   { topic, subject, event, defers }: Topic,

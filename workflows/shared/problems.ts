@@ -1,7 +1,8 @@
 /**
- * Sends one notification for each problem of a cluster or a single migration (OPS-18). It asks the
- * servers first, so that the text begins with the effect. Another notification follows only if
- * the run has stopped another server, if the remedy has changed, or if a server serves again.
+ * Sends one notification for each problem of a cluster or a single migration (OPS-18). The workflow
+ * checks the servers first, so that the text begins with the effect. Another notification follows
+ * only if the run has stopped another server, if the remedy has changed, or if a server serves
+ * again.
  */
 import { condition } from '@temporalio/workflow';
 
@@ -15,27 +16,32 @@ import { ofRun, storeCalls } from './store-calls.ts';
 
 export interface RunProblem {
   readonly kind: Notice['kind'];
-  /** What it means for the run, such as "The rollout of kv has stopped". */
+  /** The problem's effect on the run, such as "The rollout of kv has stopped". */
   readonly effect: string;
   readonly reason: string;
-  /** Follows the reason, with its own punctuation. */
+  /** The text that follows the reason, including its own punctuation. */
   readonly advice: string;
-  /** Identifies the required action. It changes only when the operator must do something else. */
+  /**
+   * Identifies the required action. The value changes only when the operator must do something
+   * else.
+   */
   readonly remedy: string;
   /** The run may still bring its server back by itself in a moment. */
   readonly isSettling?: boolean;
   /** The run only asks for a decision, or was paused. */
   readonly isRoutine?: boolean;
-  /** The problem is a server's absence, whose end the run notices only at its next check. */
+  /**
+   * The problem is a server's absence. The run notices the server's return only at its next check.
+   */
   readonly isAbsence?: boolean;
   /** Says whether the failed start of a server is repeated (AVAIL-3). */
   readonly account?: Account | undefined;
 }
 
-/** The last notification. It is part of a workflow's state. */
+/** The last notification that was sent, as part of a workflow's state. */
 export interface Told {
   members: readonly string[];
-  /** Empty once that problem is over. */
+  /** The notified problem's remedy. Empty once that problem is over. */
   remedy: string;
   atMs: number;
   /** The run only waited for a decision, so the return of `members` is not notified. */
@@ -44,7 +50,9 @@ export interface Told {
   overdue?: string;
   /** The notification said that a failed start is retried, so giving up is notified too. */
   hasPromised?: boolean;
-  /** The notification until the store confirms it. The next run sends it again, with its id. */
+  /**
+   * The notification, kept until the store confirms it. The next run resends it with the same id.
+   */
   unconfirmed?: Notice;
 }
 
@@ -52,7 +60,7 @@ export interface ProblemSource {
   readonly problem: () => RunProblem | null;
   /** Whether it is too early to know if the current wait continues the previous problem. */
   readonly isUndecided: () => boolean;
-  /** Changes when a server may have stopped or started. */
+  /** Returns a text that changes whenever a server may have stopped or started. */
   readonly progress: () => string;
   /** If false, a routine notification is sent without checking the servers. */
   readonly mayHaveStoppedServer: () => boolean;
@@ -83,7 +91,7 @@ export function resumeAdvice(resume: string): Pick<RunProblem, 'advice' | 'remed
   return { advice: `. Fix the cause, then run "${resume}".`, remedy: resume };
 }
 
-/** Runs alongside a workflow until it ends. */
+/** Sends a notification for each new problem, until the workflow ends. */
 export async function keepReporting(lastNotice: Told, source: ProblemSource): Promise<never> {
   const { problem, progress, look, subject } = source;
   const fingerprint = (): string => {
@@ -152,8 +160,8 @@ async function send(lastNotice: Told, notice: Notice): Promise<void> {
 }
 
 /**
- * Clears the remedy when its problem ends, so that a failure after a resume counts as new. It runs
- * separately, because `keepReporting` may be waiting for a call at that moment.
+ * Clears the remedy when its problem ends, so that a failure after a resume counts as new. This
+ * loop runs separately, because `keepReporting` may be waiting for a call at that moment.
  */
 async function forgetEnded(
   lastNotice: Told,
@@ -172,12 +180,13 @@ function nextNotice(
   outage: Outage,
   given: RunProblem | null,
 ): (Omit<Notice, 'subject'> & Omit<Told, 'atMs'>) | null {
-  // A stop that is only overdue needs nothing but the server's return.
+  // An overdue stop adds nothing if a server was already notified as down. Only the server's return
+  // is notified then.
   const problem = given?.kind === 'overdue' && lastNotice.members.length > 0 ? null : given;
   const remedy = problem === null || problem.kind === 'overdue' ? '' : problem.remedy;
   const back = lastNotice.members.filter((member) => !outage.members.includes(member));
   const lost = outage.members.filter((member) => !lastNotice.members.includes(member));
-  // The daily check notifies of a further server that fails by itself.
+  // If another server fails by itself, the daily check sends that notification.
   const hasChanged = back.length > 0 || lost.some((member) => outage.stopped.includes(member));
   const { subject = '', start } = (outage.stopped.length > 0 && problem?.account) || {};
   const isNews =

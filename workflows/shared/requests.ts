@@ -1,7 +1,7 @@
 /**
  * Requests of operators (updates) and of a parent workflow (signals). Each workflow has one table:
  * a row says when a request is allowed and what it changes. Handlers change the state and return at
- * once; the workflow's loop acts on it.
+ * once; the workflow's loop acts on the new state.
  */
 import { ApplicationFailure, defineUpdate, setHandler } from '@temporalio/workflow';
 
@@ -12,27 +12,33 @@ import type { Account } from '../../core/situation/answers.ts';
 import type { Accepted, Operation } from '../messages.ts';
 import { takeSigned, type Carrying } from './signed-orders.ts';
 
-/** Far more than an operator issues in one run. */
+/**
+ * The number of operation ids to remember, which is far more than an operator issues in one run.
+ */
 const rememberedOperations = 500;
 
 /** The part of every workflow's state that concerns requests. */
 export interface Requestable extends Carrying {
   readonly decisions: Ledger;
-  /** Ids of the newest operations: each counts once, in whichever run it arrives. */
+  /**
+   * The ids of the newest operations, so that each operation counts once, in whichever run it
+   * arrives.
+   */
   operationIds: readonly string[];
-  /** Raised by anything that may change the next action. */
+  /** A counter that is incremented by anything that may change the next action. */
   news: number;
 }
 
 export interface RequestRow<State, Given> {
   /**
-   * @throws {@link refuse} unless an operator may request it now. If absent, it is always allowed
+   * Checks that an operator may send the request now. Without this check, the request is always
+   * allowed. @throws through {@link refuse}
    */
   readonly check?: (state: State, given: Given & Signed) => void;
   readonly apply: (state: State, given: Given & Operation) => void;
 }
 
-/** By the name of the update. */
+/** The rows of a workflow's requests, by the name of the update. */
 export type RequestTable<State, Requests> = {
   readonly [Name in keyof Requests]: RequestRow<State, Requests[Name]>;
 };
@@ -53,9 +59,15 @@ export interface Serving<Requests> {
   readonly verify?: (request: PendingRequest<Requests>) => Promise<void> | null;
   /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
-  /** The run's accounts. The answer to a resume includes them as they were before the resume. */
+  /**
+   * The run's accounts. The answer to a resume includes the accounts as they were before the
+   * resume.
+   */
   readonly accounts?: () => readonly Account[];
-  /** Waits briefly until the store has every request. @returns whether it has; null without one */
+  /**
+   * Waits briefly until the store has every request. @returns whether the store has them all; null
+   * if there is no store
+   */
   readonly untilDurable: () => Promise<boolean> | null;
 }
 

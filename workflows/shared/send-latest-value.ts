@@ -1,16 +1,22 @@
-/** Keeps a recipient informed of a value. If it misses one version, it gets the newest. */
+/**
+ * Keeps a recipient informed of a value. Intermediate versions may be skipped, but the recipient
+ * always gets the newest.
+ */
 import { condition } from '@temporalio/workflow';
 
 export interface Informed {
   /** The current value as text; null while there is no recipient. */
   readonly value: () => string | null;
-  /** Sends the current state to the recipient. It must not throw. */
+  /** Sends the current state to the recipient. This function must not throw. */
   readonly send: () => Promise<unknown>;
-  /** How long a new value may wait for one that replaces it; 0 sends it at once. */
+  /** How long to wait for a newer value before sending; 0 sends the value at once. */
   readonly delayMs?: (sent: string | null) => number;
 }
 
-/** Runs alongside a workflow until it ends. @returns whether the newest value has been sent */
+/**
+ * Sends each new value until the workflow ends. @returns a function that tells whether the newest
+ * value has been sent
+ */
 export function keepSent({ value, send, delayMs = () => 0 }: Informed): () => boolean {
   let sent: string | null = null;
   let isSending = false;

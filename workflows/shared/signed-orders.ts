@@ -1,7 +1,13 @@
-/** How a workflow keeps the signed orders that it receives, and passes them on. It reads none. */
+/**
+ * How a workflow keeps the signed orders that it receives, and passes them on. The workflow never
+ * reads their content.
+ */
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 
-/** The part of a workflow's state that holds them; absent while it has received none. */
+/**
+ * The part of a workflow's state that holds the signed orders. The field is absent until the first
+ * order arrives.
+ */
 export interface Carrying {
   signed?: SignedOrders;
 }
@@ -14,7 +20,10 @@ export function addSigned(state: Carrying, signed: SignedOrders): void {
   state.signed = { ...state.signed, ...signed };
 }
 
-/** An unsigned start stays unsigned, because a signed rollout counts only signed answers. */
+/**
+ * Restores the stored orders only if this start is signed. An unsigned start stays unsigned,
+ * because a signed rollout counts only signed answers.
+ */
 export function restoreSigned(state: Carrying, stored: SignedOrders | undefined): void {
   if (state.signed !== undefined) state.signed = { ...stored, ...state.signed };
 }

@@ -18,7 +18,7 @@ export function storeCalls(startToCloseTimeout = 30_000) {
   });
 }
 
-/** Adds its run to a notification. By default, that is the run of this workflow. */
+/** Adds the run's id to a notification. By default, the run is that of the current workflow. */
 export function ofRun(notice: Notice, given: NoticeOfRun = {}): Notice & NoticeOfRun {
   const { migrationId, rolloutId: runId = migrationId } = workflowInfo().memo ?? {};
   return { ...notice, ...(typeof runId === 'string' && { runId }), ...given };

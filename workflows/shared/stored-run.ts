@@ -24,8 +24,8 @@ import { storeCalls } from './store-calls.ts';
 /** The part of a rollout's state that concerns the store. */
 export interface Storing {
   /**
-   * `reading`: the store has not answered. `read`: it has answered, but this workflow has not
-   * written to it yet.
+   * `reading`: the store has not answered. `read`: the store has answered, but this workflow has
+   * not written to the store yet.
    */
   stage: 'reading' | 'read' | 'stored';
   /** The workflow began with a whole checkpoint, so the store's copy is not newer. */
@@ -44,7 +44,7 @@ export interface StoredRun<Run = KeptRun> {
   readonly id: string;
   /** Null removes the run from the store. */
   readonly run: Run | null;
-  /** They are added to those that the store has. */
+  /** The decisions to add to those that the store has. */
   readonly decisions: Ledger;
 }
 
@@ -83,9 +83,9 @@ export function wasRequested(
 }
 
 /**
- * Runs alongside a workflow until it ends.
- * @param stored returns undefined to leave the store as it is
- * @returns whether the store has the present decisions
+ * Writes each change of the run to the store, until the workflow ends. @param stored returns
+ * undefined to leave the store as it is @returns a function that tells whether the store has the
+ * current decisions
  */
 export function keepStored(state: Stored, stored: () => StoredRun | undefined): () => boolean {
   const present = () => (state.storing.stage === 'reading' ? undefined : stored());
@@ -124,8 +124,8 @@ export function keepStored(state: Stored, stored: () => StoredRun | undefined): 
 }
 
 /**
- * Delays the answer to a request until its audit line and its effect are in the store.
- * @returns whether they are
+ * Delays the answer to a request until its audit line and its effect are in the store. @returns
+ * whether both are stored
  */
 export function untilDurable(log: LogState<unknown>, isStored: () => boolean): Promise<boolean> {
   const isDurable = (): boolean => log.lines.length === 0 && isStored();
