@@ -150,8 +150,8 @@ function partsOf(step: Step, { first, second }: Readonly<Record<'first' | 'secon
 }
 
 /**
- * Compares the old and the new `vault.db` (EQ-3). Null if there is nothing to prove. @throws
- * `data.corrupt`
+ * Compares the old and the new `vault.db` (EQ-3). Null if there is nothing to prove.
+ * @throws `data.corrupt`
  */
 export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   const names = vaultDbToCopy(step.guard.migration);

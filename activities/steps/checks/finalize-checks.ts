@@ -99,8 +99,8 @@ async function requireSourceUnneeded(inspection: Inspection): Promise<void> {
 
 /**
  * Checks that the target is undamaged and, unless an operator overrides that check, that the node
- * serves. @returns the doubt that an operator has accepted or an earlier check has recorded; else
- * null
+ * serves.
+ * @returns the doubt that an operator has accepted or an earlier check has recorded; else null
  */
 async function requireGoodTarget(
   inspection: Inspection,

@@ -14,8 +14,9 @@ import type { Inspection } from './copy-findings.ts';
 const event = 'target-damaged';
 
 /**
- * Records the damage in the journal. @returns false if the write failed. It does not throw, because
- * the operator must still learn of the damage
+ * Records the damage in the journal. A failed write does not throw, because the operator must still
+ * learn of the damage.
+ * @returns whether the journal has the finding
  */
 export async function noteDamage(inspection: Inspection, reason: string): Promise<boolean> {
   const { context, migration } = inspection;

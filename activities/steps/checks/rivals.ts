@@ -69,9 +69,9 @@ export async function undecidedRivals(inspection: Inspection, choice: Choice): P
 }
 
 /**
- * Checks the rivals for a step that keeps the target. @param offer an alternative to show to the
- * operator @throws `migration.needs-choice` unless the operator has given up each rival as it is
- * now
+ * Checks the rivals for a step that keeps the target.
+ * @param offer an alternative to show to the operator
+ * @throws `migration.needs-choice` unless the operator has given up each rival as it is now
  */
 export async function requireGivenUp(
   inspection: Inspection,
