@@ -119,7 +119,7 @@ async function ofMigration({ sources }: Confirmer, status: MigrationStatus): Pro
   if (status.mayBeRescued !== true)
     return stage === 'preflight' && !paused ? [{ workflowId, isUp: true }] : [];
   const [{ record } = {}] = await sources.records([placed]).catch(() => []);
-  // A rescue takes a higher lease, and ignores a pause that arrives after that.
+  // A rescue takes a higher lease, and from then on ignores any pause that arrives.
   const isOwned = record?.lease === view?.lease && record?.recovery?.isRunning !== true;
   const isPaused = isOwned && (record?.holds?.length ?? 0) > 0;
   return isPaused || record?.localPause !== undefined ? [] : [{ workflowId, placed }];

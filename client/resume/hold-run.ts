@@ -52,7 +52,8 @@ export function isUntaken(error: unknown): boolean {
 
 /**
  * @param given.failure the error from sending the request to the workflow. It is rethrown if the
- * run has ended @throws `hold.kept`, `hold.not-on-machine`, `hold.not-kept`, `control.unreachable`
+ *   run has ended
+ * @throws `hold.kept`, `hold.not-on-machine`, `hold.not-kept`, `control.unreachable`
  */
 export async function holdRun(
   holder: Holder,

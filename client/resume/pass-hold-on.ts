@@ -112,7 +112,7 @@ export function mayHaveStoppedNode({
 function pauseOf({ replica, host, record }: PlacedRecord, hold: Hold): MachinePause[] {
   if (record == null) return [];
   const { lease, holds = [], input } = record;
-  // The machine has no throttle until a workflow has sent one.
+  // The machine has no throttle until a workflow has sent it a limit, so default to the policy's.
   const { bytesPerSecond = input?.policy.bytesPerSecond ?? null } = record;
   return [
     {

@@ -34,8 +34,8 @@ export interface Continuer {
   /** The caller, whose own pause a plain resume lifts. */
   readonly by: string;
   /**
-   * Starts the run's workflow, which ends the decisions with these ids. @returns false if somebody
-   * else has just started the workflow
+   * Starts the run's workflow, which ends the decisions with these ids.
+   * @returns false if somebody else has just started the workflow
    */
   start(run: InterruptedRun, lift: readonly string[]): Promise<boolean>;
   /** Sends `continuePart` to a running rollout. */
@@ -47,8 +47,9 @@ export interface Continuer {
 }
 
 /**
- * Continues an interrupted run. Returns null if the run is not interrupted. @throws
- * `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`, `usage.invalid`
+ * Continues an interrupted run. Returns null if the run is not interrupted.
+ * @throws `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`,
+ *   `usage.invalid`
  */
 export async function continueRun(
   continuer: Continuer,

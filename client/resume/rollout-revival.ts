@@ -37,8 +37,8 @@ type Argument<Request> = Partial<Request> & {
 
 /**
  * Takes the input from the store. Falls back to Temporal's history if the workflow closed before
- * the store had the input, as in a run of an earlier release. @throws `rollout.needs-start`,
- * `run.store-silent`
+ * the store had the input, as in a run of an earlier release.
+ * @throws `rollout.needs-start`, `run.store-silent`
  */
 export async function revivalOf(sources: RunSources, run: InterruptedRun): Promise<Revival> {
   const isInHistory =
