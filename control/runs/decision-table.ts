@@ -18,9 +18,10 @@ export class DecisionTable {
   }
 
   /**
-   * Durably adds the decisions that the table lacks. @param how.isQueued no workflow has accepted
-   * the decisions, so they still have to be delivered @param how.converts the fleet or cluster
-   * whose decisions from earlier releases are all in `given`
+   * Durably adds the decisions that the table lacks.
+   * @param how.isQueued no workflow has accepted the decisions, so they still have to be delivered
+   * @param how.converts the fleet or cluster whose decisions from earlier releases are all in
+   *   `given`
    */
   add(
     given: readonly RunDecision[],

@@ -52,7 +52,10 @@ export interface Recalled {
   readonly kept: KeptRun | null;
   /** The version of the kept run. The next write must use a higher version. */
   readonly version: number;
-  /** How the request's input differs from the stored one; null if it may continue the run. */
+  /**
+   * How the request's input differs from the stored input; null if the request may continue the
+   * run.
+   */
   readonly difference: string | null;
   /** The fleet whose unfinished rollout has this cluster and this id. */
   readonly fleet: {
