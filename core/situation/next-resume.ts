@@ -116,8 +116,8 @@ function toUndoRollback([member]: readonly Run[]): Resume | null {
 }
 
 /**
- * Whether another member of the cluster has failed, and so may block this one. A resume of the
- * cluster then continues both.
+ * Whether another member of the cluster has failed, and so may block this member. A resume of the
+ * cluster then continues both members.
  */
 function hasFailedSibling({ subject, steeredBy: cluster }: Run): boolean {
   if (!subject.startsWith('replica/') || cluster?.isRunning !== true) return false;

@@ -106,8 +106,8 @@ export function abandonsToUndo({ holds, next }: Pick<Situation, 'holds' | 'next'
 }
 
 /**
- * The situation as a running workflow knows it. @param accounts the workflow's own account comes
- * first
+ * The situation as a running workflow knows it.
+ * @param accounts the workflow's own account comes first
  */
 export function ownSituation([own = { subject: '' }, ...parts]: readonly Account[]): Situation {
   const { subject } = own;
