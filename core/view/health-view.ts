@@ -10,8 +10,8 @@ const failedKey = '/failed';
 export const waitingKey = '/waiting';
 
 /**
- * Describes a run that needs a person as a problem of its cluster. @param schedules the schedules
- * whose next run is blocked
+ * Describes a run that needs a person as a problem of its cluster.
+ * @param schedules the schedules whose next run is blocked
  */
 export function failedProblem(
   {

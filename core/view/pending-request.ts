@@ -21,8 +21,8 @@ function decisionsIn({ situation }: KnownRun): { id: string; kind: string; reaso
 type QueuedState = 'queued' | 'unconfirmed' | 'settled';
 
 /**
- * The state of a pause or a stop that the control store has queued (OPS-20). @param hold.wasSeen an
- * earlier state showed the hold, so its absence now means that it was lifted
+ * The state of a pause or a stop that the control store has queued (OPS-20).
+ * @param hold.wasSeen an earlier state showed the hold, so its absence now means that it was lifted
  */
 export function queuedState(
   hold: { readonly id: string; readonly isOnMachines: boolean; readonly wasSeen: boolean },

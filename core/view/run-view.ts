@@ -118,8 +118,8 @@ export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
 }
 
 /**
- * The view of a run that has ended, or of which nothing else is known. @param holds the requests
- * that hold the run. They work even if no workflow answers (OPS-20)
+ * The view of a run that has ended, or of which nothing else is known.
+ * @param holds the requests that hold the run. They work even if no workflow answers (OPS-20)
  */
 export function bareView(
   report: ReportedRun<ReportedStatus>,
@@ -192,7 +192,7 @@ const pause: Wait = {
 
 /**
  * Returns the run's wait, or its pause. A workflow that is paused in the middle of a step reports
- * no wait, or an earlier one.
+ * no wait, or an outdated wait.
  */
 export function waitOf({
   waiting,
@@ -219,8 +219,8 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
 }
 
 /**
- * Begins a wait's reason with the fact that a node is down (AVAIL-5). @param members in a rollout,
- * the members whose nodes are down
+ * Begins a wait's reason with the fact that a node is down (AVAIL-5).
+ * @param members in a rollout, the members whose nodes are down
  */
 export function whileDown<Said extends { readonly reason: string }>(
   waiting: Said,
@@ -231,8 +231,9 @@ export function whileDown<Said extends { readonly reason: string }>(
 }
 
 /**
- * Says in the headline and the wait of an open run that its node is stopped. @param hasFailed a
- * stopped member needs an operator, even if its rollout is migrating another member
+ * Says in the headline and the wait of an open run that its node is stopped.
+ * @param hasFailed a stopped member needs an operator, even if its rollout is migrating another
+ *   member
  */
 export function shownDown(
   { headline, waiting }: Pick<RunView, 'headline' | 'waiting'>,
@@ -262,8 +263,9 @@ export function namedWait(
 /**
  * The command for a pending choice, which a plain `resume` would only ask for again; null if no
  * choice is pending. The command gives up data only if each copy has writes of its own. A missing
- * disk or file may come back, and a resume then loses nothing (CUT-12). @param of the kind of run
- * whose status shows the command. A fleet leaves a reverted machine to its cluster (OPS-10)
+ * disk or file may come back, and a resume then loses nothing (CUT-12).
+ * @param of the kind of run whose status shows the command. A fleet leaves a reverted machine to
+ *   its cluster (OPS-10)
  */
 export function choiceCommand(
   migrations: readonly (ReportedRun<ReportedStatus> & { readonly replica: ReplicaName })[],

@@ -7,8 +7,9 @@ export interface WaitRule {
    */
   readonly person: 'at-once' | 'if-it-lasts' | 'without-fleet' | 'never';
   /**
-   * What a rollout's deadline does. `ends` skips what has not begun, and rolls back a member that
-   * is not cut over. `skips-untouched` is certain to end only an untouched cluster (ROLL-7).
+   * The effect of a rollout's deadline on the wait. `ends` skips the work that has not begun, and
+   * rolls back a member that is not cut over. `skips-untouched` is only certain to end a cluster
+   * that is still unchanged (ROLL-7).
    */
   readonly deadline: 'ends' | 'skips-untouched' | 'nothing';
   /** The request that ends the wait. */
