@@ -84,7 +84,8 @@ export async function unfenceVaultDb(
 
 /**
  * Checks that the file has data, because Vault would otherwise create an empty file and start on
- * it. @throws `vault-db.misplaced`
+ * it.
+ * @throws `vault-db.misplaced`
  */
 export async function requireVaultDb(files: FileLayer, path: string): Promise<void> {
   if (await holdsData(files, path)) return;

@@ -88,8 +88,9 @@ export async function requireUnpaused(store: RecordStore, record: BindingRecord)
 type OnJournalError = (error: unknown) => void;
 
 /**
- * Stores the pause durably, replacing any earlier pause. @returns the record at that moment @throws
- * `local-pause.refused` if no migration is open
+ * Stores the pause durably, replacing any earlier pause.
+ * @returns the record at that moment
+ * @throws `local-pause.refused` if no migration is open
  */
 export function pauseLocally(
   store: RecordStore,
@@ -111,7 +112,10 @@ export function pauseLocally(
   });
 }
 
-/** Lifts the pause durably. @returns the lifted pause; null if there was none */
+/**
+ * Lifts the pause durably.
+ * @returns the lifted pause; null if there was none
+ */
 export function resumeLocally(
   store: RecordStore,
   by: string,

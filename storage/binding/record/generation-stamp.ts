@@ -87,7 +87,8 @@ function parseJson(bytes: Buffer): unknown {
 }
 
 /**
- * The stamp inside or beside the instance at `uris`; null if there is none. @throws `data.corrupt`
+ * The stamp inside or beside the instance at `uris`; null if there is none.
+ * @throws `data.corrupt`
  */
 export async function stampOf(place: {
   readonly files: FileLayer;
