@@ -274,8 +274,8 @@ function underOwnRequests(
 }
 
 /**
- * Restores the rollout after a continue-as-new, a handover or a resume. @param hasMembers the
- * previous workflow has passed on the members' state
+ * Restores the rollout after a continue-as-new, a handover or a resume.
+ * @param hasMembers the previous workflow has passed on the members' state
  */
 function restore(
   state: ClusterState,

@@ -129,7 +129,7 @@ export function finalizeQuestion(state: ClusterState, nowMs: number): GateQuesti
   return questionOf(state, 'beforeFinalize', due);
 }
 
-/** Null unless a decided finalize waits for a gate. */
+/** The wait of a decided finalize for its gates; null if there is no such wait. */
 export function untilFinalizePassed(state: ClusterState, nowMs: number): ClusterAction | null {
   const due = toBeFinalized(state);
   if (due.length === 0 || !holdsBack('gate', finalizeOf(state))) return null;

@@ -3,20 +3,27 @@
  * The workflow carries out the action and asks again, so each step that puts a member at risk is
  * based on a check of the group that is seconds old.
  *
- * rule applies when action stage -------------------- -------------------------------
- * ---------------------- ------------ nextAction abandoned, or the id is taken end ended the
- * configuration is unread read-rollout preflight toSettleInput the store has answered take-over
- * unchanged a member is gone, or has joined drop, amend unchanged toGiveUp blocked before any
- * member began give-up preflight untilVerified only the store knows the input await-store preflight
- * toReach a migration is silent or lost attach unchanged toFind the members are not found yet
- * find-members preflight toEnd all members have ended end, begin-second-step ended toBringBack a
- * stopped member can cut over permit, roll-back unchanged toRollBack a rollback was decided
- * roll-back rolling-back toFinalize a finalize was decided finalize finalizing toCheck pending
- * members are unchecked preflight preflight toStop a member failed or rolled back handle-failure,
- * wait failed toMove a member moves or is pending begin, permit moving untilUnsealed a soaking
- * server may be sealed check-group soaking untilFinalizePassed a gate holds back a finalize wait
- * finalizing afterRefusedFinalize a member would refuse it finalize-again, wait soaking toSoak
- * otherwise end-soak, wait soaking
+ * rule                  applies when                     action                  stage
+ * --------------------  -------------------------------  ----------------------  ------------
+ * nextAction            abandoned, or the id is taken    end                     ended
+ *                       the configuration is unread      read-rollout            preflight
+ * toSettleInput         the store has answered           take-over               unchanged
+ *                       a member is gone, or has joined  drop, amend             unchanged
+ * toGiveUp              blocked before any member began  give-up                 preflight
+ * untilVerified         only the store knows the input   await-store             preflight
+ * toReach               a migration is silent or lost    attach                  unchanged
+ * toFind                the members are not found yet    find-members            preflight
+ * toEnd                 all members have ended           end, begin-second-step  ended
+ * toBringBack           a stopped member can cut over    permit, roll-back       unchanged
+ * toRollBack            a rollback was decided           roll-back               rolling-back
+ * toFinalize            a finalize was decided           finalize                finalizing
+ * toCheck               pending members are unchecked    preflight               preflight
+ * toStop                a member failed or rolled back   handle-failure, wait    failed
+ * toMove                a member moves or is pending     begin, permit           moving
+ * untilUnsealed         a soaking server may be sealed   check-group             soaking
+ * untilFinalizePassed   a gate holds back a finalize     wait                    finalizing
+ * afterRefusedFinalize  a member would refuse it         finalize-again, wait    soaking
+ * toSoak                otherwise                        end-soak, wait          soaking
  *
  * These are the main actions and the usual stages; `stageOf` (state.ts) derives the stage. Before a
  * member is put at risk, group-risk.ts adds `check-group` and `transfer`, and gates.ts adds the

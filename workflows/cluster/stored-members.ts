@@ -52,7 +52,7 @@ export function storedMember(state: ClusterState, member: Member): KeptMember {
   };
 }
 
-/** Undefined unless the store has something about the member's present migration. */
+/** The stored data about the member's current migration; undefined if the store has none. */
 function keptOf({ takeover }: ClusterState, { spec, migrationId }: Member): KeptMember | undefined {
   const kept = takeover.members[spec.member];
   return migrationId !== null && kept?.migrationId === migrationId ? kept : undefined;

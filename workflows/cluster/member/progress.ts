@@ -1,10 +1,11 @@
 /**
  * Every change of a member's stage, and of the migration that it refers to.
  *
- * pending → moving → soaking → finalized moving, soaking → failed → moving (resume) moving,
- * soaking, failed → rolled-back → pending (resume) moving, failed → pending (its migration has
- * ended, and a new one follows) pending → finalized (nothing to do), and finalized → pending (the
- * second step)
+ *     pending → moving → soaking → finalized
+ *     moving, soaking → failed → moving (resume)
+ *     moving, soaking, failed → rolled-back → pending (resume)
+ *     moving, failed → pending (its migration has ended, and a new one follows)
+ *     pending → finalized (nothing to do), and finalized → pending (the second step)
  *
  * A member becomes `skipped` at an operator's request (`skipForOperator`), when it has left its
  * group (`skipAsGone`), if a rollback of all has nothing to undo (`leaveBehind`), and at the
@@ -84,7 +85,8 @@ export function restoreFailure(member: Own, reason: string, isHandled: boolean):
 }
 
 /**
- * Applies a report to the member. @param moved the number of members that have been cut over so far
+ * Applies a report to the member.
+ * @param moved the number of members that have been cut over so far
  */
 export function takeReport(member: Own, report: MemberReport, moved: number): void {
   const hasEnded = report.outcome !== null || report.failed === true;
@@ -215,8 +217,9 @@ function failureOf(member: Member, report: MemberReport): string | null {
 
 /**
  * Marks a member for its rollback. A member that never began, or has nothing left on its machine,
- * counts as rolled back at once. @param position the position among the cutovers to assign if the
- * member is soaking and has no position yet
+ * counts as rolled back at once.
+ * @param position the position among the cutovers to assign if the member is soaking and has no
+ *   position yet
  */
 export function rollBackMember(member: Own, back: Rollback, position: number | null = null): void {
   const { migrationId, report } = member;

@@ -46,7 +46,7 @@ export type RequestedRollback = Reasoned & Passing;
 /** A cancelled rollback returns to `forward`. */
 export type Direction =
   | { readonly is: 'forward' }
-  /** Single members roll back, and `decision` is the latest request for one. */
+  /** Individual members roll back. `decision` is the latest such request. */
   | { readonly is: 'member-back'; readonly decision: RequestedRollback }
   /** All members roll back once they are found. */
   | { readonly is: 'back-once-found'; readonly decision: RequestedRollback }
