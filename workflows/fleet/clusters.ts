@@ -25,13 +25,13 @@ export type Standing =
    */
   | 'between-steps'
   | 'soaking'
-  /** Has soaked as long as the policy says. */
+  /** The cluster has soaked for as long as the policy requires. */
   | 'soaked'
-  /** Paused until an operator has decided. */
+  /** The cluster is paused until an operator has decided. */
   | 'failed'
-  /** Waits for another rollout that owns the cluster. */
+  /** The cluster waits for another rollout that owns it. */
   | 'foreign'
-  /** Its result is being recorded. */
+  /** The cluster's result is being recorded. */
   | 'ended';
 
 export type Order =
@@ -135,8 +135,9 @@ export type PackedCluster = readonly [
  * were queried again instead, a few hundred failed clusters would fill each new run with their
  * answers.
  *
- * @param letters the maximum length of each reason in a report @param isNeedy the cluster needs an
- * operator, and so keeps its report even in its soak
+ *
+ * @param letters the maximum length of each reason in a report
+ * @param isNeedy the cluster needs an operator, and so keeps its report even in its soak
  */
 export function pack(member: FleetCluster, letters: number, isNeedy = false): PackedCluster {
   const { position, cluster, begun, standing, report, hosts, heardMs, reason, ...rest } = member;
