@@ -35,8 +35,8 @@ export interface MachinePause extends PlacedReplica {
 const lastVersion = 2 ** 31 - 1;
 
 /**
- * Pauses migrations that have no workflow. @returns for each migration, whether its machine has
- * applied the pause
+ * Pauses migrations that have no workflow.
+ * @returns for each migration, whether its machine has applied the pause
  */
 export function pauseOnMachines(pauses: readonly MachinePause[]): Promise<boolean[]> {
   return Promise.all(pauses.map((one) => pauseOnMachine(one).catch(() => false)));
