@@ -244,8 +244,8 @@ function takeRequests(state: ReplicaState, given: Requests): void {
 
 /**
  * Restores an earlier workflow's soak, failure and requests, as far as they still apply to the
- * current record. @param found the record just before this workflow took the replica, if nothing
- * has happened since
+ * current record.
+ * @param found the record just before this workflow took the replica, if nothing has happened since
  */
 export function continueEarlier(state: ReplicaState, found: BindingView | null): void {
   const { earlier, view } = state;

@@ -30,7 +30,8 @@ export function isPaused(state: ReplicaState): boolean {
 
 /**
  * Stops the rollout's holds from delaying this migration. The migration's own pauses are never
- * passed. @param ids the holds to pass; by default, all that stand
+ * passed.
+ * @param ids the holds to pass; by default, all that stand
  */
 export function passRolloutHolds(state: ReplicaState, ids?: readonly string[]): void {
   const ofRollout = runHolds(state).filter(({ subject }) => subject !== state.subject);

@@ -40,7 +40,7 @@ export function heldActionOf(state: ReplicaState, phase: Phase, nowMs: number): 
   return phase === 'swap' && modeOf(state) === 'live' ? 'cut-over-live' : 'bring-back';
 }
 
-/** Null unless the migration is paused, by a request or on its machine. */
+/** The wait of a migration that is paused, by a request or on its machine; otherwise null. */
 export function whilePaused(
   state: ReplicaState,
   action: HeldAction,
@@ -65,8 +65,8 @@ function goesWithoutStore(state: ReplicaState): boolean {
 }
 
 /**
- * The wait for a freeze that stands or may stand; otherwise null. @param alarmMs the latest time at
- * which to decide again
+ * The wait for a freeze that stands or may stand; otherwise null.
+ * @param alarmMs the latest time at which to decide again
  */
 export function whileFrozen(
   state: ReplicaState,

@@ -2,14 +2,17 @@
  * Decides what a migration does next, and why it waits. The first rule that matches decides. Pure.
  * The workflow carries out the action and asks again.
  *
- * rule applies when action operators see ------------- ------------------------------------
- * ------------------ ---------------- whileReverted the machine went back in time wait a failure
- * dueAction it has ended, or is abandoned end the outcome untilRepaired a step has failed wait,
- * repeat-start a failure whileAway the agent or storage host is silent wait-for-agent
- * host-unreachable whileInDoubt another agent has answered roll-call that wait toOwn the record
- * does not name it yet preflight, own no phase yet toTurn a rollback is requested or cancelled
- * change-direction the phase toMove core/phases.ts has a next step step the phase toSoak the
- * replica runs on its target probe, step soak, finalize
+ * rule           applies when                          action              operators see
+ * -------------  ------------------------------------  ------------------  ----------------
+ * whileReverted  the machine went back in time         wait                a failure
+ * dueAction      it has ended, or is abandoned         end                 the outcome
+ * untilRepaired  a step has failed                     wait, repeat-start  a failure
+ * whileAway      the agent or storage host is silent   wait-for-agent      host-unreachable
+ * whileInDoubt   another agent has answered            roll-call           that wait
+ * toOwn          the record does not name it yet       preflight, own      no phase yet
+ * toTurn         a rollback is requested or cancelled  change-direction    the phase
+ * toMove         core/phases.ts has a next step        step                the phase
+ * toSoak         the replica runs on its target        probe, step         soak, finalize
  *
  * Nothing changes before `own`, which needs the locks of the Raft groups that lose a voter.
  *

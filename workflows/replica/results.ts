@@ -209,8 +209,8 @@ export function afterProbe(state: ReplicaState, failure: string | null): void {
 }
 
 /**
- * Waits for an agent or storage host that does not respond, whatever the call was. @returns whether
- * the failure was such a missing response
+ * Waits for an agent or storage host that does not respond, whatever the call was.
+ * @returns whether the failure was such a missing response
  */
 export function afterSilence(
   { machine, waiting }: ReplicaState,
@@ -226,8 +226,8 @@ export function afterSilence(
 }
 
 /**
- * Decides what follows a failed step or change of direction, once the record was read again. @param
- * isResumed an operator has resumed since the step began, so the step is retried
+ * Decides what follows a failed step or change of direction, once the record was read again.
+ * @param isResumed an operator has resumed since the step began, so the step is retried
  */
 export function afterFailure(
   state: ReplicaState,
@@ -274,7 +274,8 @@ function isFailedProbe({ decided }: ReplicaState, { code }: Failure): boolean {
 /**
  * Changes direction after a refused step, which must not leave the node down (AVAIL-3). A forward
  * migration then rolls back, and a rollback is suspended. That is safe because the steps of both
- * directions check the copy before they start a node. @returns whether the direction has changed
+ * directions check the copy before they start a node.
+ * @returns whether the direction has changed
  */
 function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   const { reason, forbidsStart } = failure;

@@ -35,7 +35,8 @@ export function countSoak(state: ReplicaState, nowMs: number): void {
 }
 
 /**
- * Records that a probe was answered, whatever its result. @param askedMs when the probe was sent
+ * Records that a probe was answered, whatever its result.
+ * @param askedMs when the probe was sent
  */
 export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number): void {
   const { soak } = state;
@@ -52,7 +53,7 @@ const storedSteps = 20;
 
 type CountedSoak = NonNullable<KeptProgress['soak']>;
 
-/** Undefined unless the replica soaks. */
+/** The soak's counted time, for a checkpoint. Undefined unless the replica is soaking. */
 export function countedSoak(state: ReplicaState): CountedSoak | undefined {
   const { startedMs, watchedMs, unwatchedMs = 0, isOver, isUnwatched } = state.soak;
   if (startedMs === null || !isSoaking(state)) return undefined;

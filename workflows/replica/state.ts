@@ -176,7 +176,7 @@ export class MachineState {
   doubt?: {
     /** The wait to show. Null until the first roll call has ended. */
     readonly waiting: Problem | null;
-    /** When the next roll call is due, and how long that is after the last one. */
+    /** When the next roll call is due, and the delay since the previous roll call. */
     readonly atMs: number;
     readonly afterMs: number;
     /** The computers that have answered for the machine at the same time as another computer. */

@@ -43,8 +43,9 @@ export class StoredMigration {
   }
 
   /**
-   * Starts reading the run from the store. @returns a promise to await before the workflow's first
-   * decision; null if there is nothing to read
+   * Starts reading the run from the store.
+   * @returns a promise to await before the workflow's first decision; null if there is nothing to
+   *   read
    */
   read(): Promise<unknown> | null {
     const state = this.#state;
@@ -71,8 +72,8 @@ export class StoredMigration {
   }
 
   /**
-   * Waits briefly until the store has every request. @returns whether the store has them all; null
-   * if there is no store
+   * Waits briefly until the store has every request.
+   * @returns whether the store has them all; null if there is no store
    */
   untilRequestsStored(): Promise<boolean> | null {
     const { hasStore, log, storing } = this.#state;
