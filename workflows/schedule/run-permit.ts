@@ -19,7 +19,10 @@ import { storeCalls } from '../shared/store-calls.ts';
 
 export class RunPermit {
   stop: ScheduleStop | null;
-  /** Undefined until the schedule has been read. */
+  /**
+   * Whether an operator triggered the run while its schedule was paused. Undefined until the
+   * schedule has been read.
+   */
   isTriggeredInPause: boolean | undefined;
   /** An id that no rollout of the fleet had at the last reading. */
   freeRolloutId: string | undefined;
