@@ -91,8 +91,9 @@ export class AuditLog<Request> {
   }
 
   /**
-   * Adds the line of a request. The request takes effect once the line is durable. @param isAtOnce
-   * the request only pauses or rolls back, and safety must not depend on the audit log
+   * Adds the line of a request. The request takes effect once the line is durable.
+   * @param isAtOnce the request only pauses or rolls back, and safety must not depend on the audit
+   *   log
    */
   accept(entry: AuditEntry, request: Request, { isAtOnce }: { readonly isAtOnce: boolean }): void {
     if (isAtOnce) this.#apply(request);

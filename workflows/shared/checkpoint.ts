@@ -24,8 +24,8 @@ export function isCheckpoint<Argument extends object>(
 }
 
 /**
- * Writes a mark whenever the checkpoint changes, until the workflow ends. @param argument the
- * workflow's argument. If it is a checkpoint, the first mark need not repeat it
+ * Writes a mark whenever the checkpoint changes, until the workflow ends.
+ * @param argument the workflow's argument. If it is a checkpoint, the first mark need not repeat it
  */
 export function keepMarked(argument: object, present: () => Checkpoint): void {
   const { markCheckpoint } = proxyLocalActivities<MarkActivities>({ startToCloseTimeout: 10_000 });

@@ -153,7 +153,8 @@ export function isEventful({ holds, abandon, isDown, hasFailed }: Account): bool
 
 /**
  * Says who holds the run or its parts, and which command lifts the hold, in the same words as the
- * status. @param known the run's holds, which its own account omits until the store has answered
+ * status.
+ * @param known the run's holds, which its own account omits until the store has answered
  */
 export function pauseAdvice(
   known: readonly Hold[],

@@ -59,7 +59,8 @@ export class GateRounds {
 
   /**
    * In the soak, all gates are asked at once. Otherwise each gate is asked only after the previous
-   * gate has passed. @param standing the gates that still count when the answers have arrived
+   * gate has passed.
+   * @param standing the gates that still count when the answers have arrived
    * @returns why the run must roll back; null if it need not
    */
   async #round(question: GateQuestion, standing = () => question.names): Promise<string | null> {

@@ -198,7 +198,8 @@ export function shownGates(state: Whole & Decided): WithGates {
 }
 
 /**
- * The `gateProgress` field of a checkpoint. @param isForStore use the copy that changes less often
+ * The `gateProgress` field of a checkpoint.
+ * @param isForStore use the copy that changes less often
  */
 export function keptGates({ gates }: Whole, isForStore = false): { gateProgress?: GateProgress } {
   const gateProgress = isForStore ? gates.stored : gates.stored && gates.progress;

@@ -92,8 +92,8 @@ export class HoldCheck {
 
   /**
    * Whether the action has to wait for the store's answer, which raises `news`. The store is asked
-   * outside the loop, so that a node that is down does not wait for the store. @param action null
-   * if no hold applies to the action
+   * outside the loop, so that a node that is down does not wait for the store.
+   * @param action null if no hold applies to the action
    */
   delays(action: HeldAction | null): boolean {
     if (action === null || areHoldsFresh(this.#state, Date.now())) return false;
@@ -135,7 +135,8 @@ export class HoldCheck {
 
 /**
  * Handles a queued hold. Both the client that stored the hold and the store worker send this
- * signal. @param runId returns this run's id. A signal for another run of the same name is ignored
+ * signal.
+ * @param runId returns this run's id. A signal for another run of the same name is ignored
  */
 export function onKeptHold(runId: () => string, take: (hold: Hold) => void): SignalHandler {
   return onSignal(keptHoldSignal, ({ id, hold }) => {

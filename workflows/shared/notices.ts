@@ -60,8 +60,8 @@ export function noticeIds(topic: string): (kind: Notice['kind']) => string {
 }
 
 /**
- * Sends a notification for each new event of the topic, until the workflow ends. @returns a
- * function that tells whether the current event has been notified
+ * Sends a notification for each new event of the topic, until the workflow ends.
+ * @returns a function that tells whether the current event has been notified
  */
 export function keepNotifying(
   notified: Notified,

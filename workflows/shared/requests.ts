@@ -32,7 +32,8 @@ export interface Requestable extends Carrying {
 export interface RequestRow<State, Given> {
   /**
    * Checks that an operator may send the request now. Without this check, the request is always
-   * allowed. @throws through {@link refuse}
+   * allowed.
+   * @throws through {@link refuse}
    */
   readonly check?: (state: State, given: Given & Signed) => void;
   readonly apply: (state: State, given: Given & Operation) => void;
@@ -65,8 +66,8 @@ export interface Serving<Requests> {
    */
   readonly accounts?: () => readonly Account[];
   /**
-   * Waits briefly until the store has every request. @returns whether the store has them all; null
-   * if there is no store
+   * Waits briefly until the store has every request.
+   * @returns whether the store has them all; null if there is no store
    */
   readonly untilDurable: () => Promise<boolean> | null;
 }

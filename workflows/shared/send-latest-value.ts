@@ -14,8 +14,8 @@ export interface Informed {
 }
 
 /**
- * Sends each new value until the workflow ends. @returns a function that tells whether the newest
- * value has been sent
+ * Sends each new value until the workflow ends.
+ * @returns a function that tells whether the newest value has been sent
  */
 export function keepSent({ value, send, delayMs = () => 0 }: Informed): () => boolean {
   let sent: string | null = null;

@@ -83,9 +83,9 @@ export function wasRequested(
 }
 
 /**
- * Writes each change of the run to the store, until the workflow ends. @param stored returns
- * undefined to leave the store as it is @returns a function that tells whether the store has the
- * current decisions
+ * Writes each change of the run to the store, until the workflow ends.
+ * @param stored returns undefined to leave the store as it is
+ * @returns a function that tells whether the store has the current decisions
  */
 export function keepStored(state: Stored, stored: () => StoredRun | undefined): () => boolean {
   const present = () => (state.storing.stage === 'reading' ? undefined : stored());
@@ -124,8 +124,8 @@ export function keepStored(state: Stored, stored: () => StoredRun | undefined): 
 }
 
 /**
- * Delays the answer to a request until its audit line and its effect are in the store. @returns
- * whether both are stored
+ * Delays the answer to a request until its audit line and its effect are in the store.
+ * @returns whether both are stored
  */
 export function untilDurable(log: LogState<unknown>, isStored: () => boolean): Promise<boolean> {
   const isDurable = (): boolean => log.lines.length === 0 && isStored();
