@@ -44,7 +44,7 @@ export const validateCopyBack: StepBody = async (step) => {
   const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
   if ('equal' in comparison && comparison.equal) return prove(step, comparison, fingerprint);
   step.attempt.signal.throwIfAborted();
-  // The fault may be in the instance that was copied from.
+  // The difference may come from damage in the instance that was copied from.
   const complete = await completeFreshCopy(step);
   if (complete !== null)
     return prove(step, { a: complete.digest, b: complete.digest }, fingerprint);

@@ -171,8 +171,9 @@ export async function requireFinalizable(
   // it since.
   if (migration.mode === 'binary') return;
   const inspection = inspectionOf(context, migration);
-  // Moving the source aside destroys nothing, so a finalize that has begun may complete. The
-  // source of a live replica may still be promoted instead.
+  // Moving the source aside destroys nothing, so a finalize that has begun may complete without the
+  // target. A live replica's source may still be promoted instead, so deleting that source needs
+  // the target.
   const { phase, mode, input } = migration;
   const needsTarget = phase !== 'finalize' || (mode === 'live' && input.policy.deleteSource);
   if (needsTarget) await requireTarget(inspection);
@@ -219,7 +220,10 @@ async function requireTarget(inspection: Inspection): Promise<void> {
   throw needsChoice({ replica, found: [doubt, ...more], choices: ['target-behind'] });
 }
 
-/** Builds the error for a lost live target, whose mirror has every write; null in other modes. */
+/**
+ * Builds the error for a live migration whose target is lost, while the mirror still has every
+ * write. Null in other modes.
+ */
 function lossOfLive({ mode, input }: Migration, actual: string): Error | null {
   const details = { replica: replicaText(input.replica), instance: input.target.log, actual };
   return mode === 'live' ? fail('replica.storage-lost', details) : null;

@@ -1,7 +1,8 @@
 /**
- * Remembers that a check of finalize has found the target damaged (CUT-18). A node that continues
- * on such a target hides the damage with its next snapshot, so no later read can clear the doubt.
- * A refused finalize has no result in the record, so the journal keeps the finding.
+ * Remembers that a check of finalize has found the target damaged (CUT-18). A node that keeps
+ * running on such a target hides the damage with its next snapshot, so no later read can prove that
+ * the target is intact. A refused finalize has no result in the record, so the journal keeps the
+ * finding.
  *
  * On a full disk, the journal uses the reserved space (SPACE-2).
  */

@@ -163,7 +163,7 @@ function isBehindCopied(migration: Migration, outline: StateOutline): boolean {
   return copied !== null && regression(copied, outline) === null;
 }
 
-/** Whether the migration has recorded this state, and has seen the kept copy continue it. */
+/** Whether the migration has recorded this state as an earlier state of the kept copy. */
 export function isAncestor(migration: Migration, outline: StateOutline, kept: Side): boolean {
   const copied = copiedOutline(migration);
   if (copied === null)
