@@ -29,7 +29,7 @@ export interface Confirmer extends Pick<Holder, 'sources' | 'store' | 'signal'> 
 interface Open {
   readonly workflowId: string;
   readonly placed?: PlacedReplica;
-  /** The pause has not reached the migration, whose node is still up. */
+  /** The pause has not reached the migration yet, but the migration's node is still up. */
   readonly isUp?: true;
 }
 
@@ -51,7 +51,7 @@ export async function confirmHold(
   const open = await untilConfirmed(confirmer, subject.workflowId);
   if (open.length === 0) return accepted;
   const run = { subject: subject.workflowId, id: accepted[subject.idName] ?? '' };
-  // The workflow has the hold even if the store does not answer.
+  // The workflow has the hold, so the request succeeds even if the store does not answer.
   const kept = await confirmer.store.keep({ ...run, hold: holdFor(subject, request) });
   if (kept?.hold === null) return accepted;
   if (kept !== null)
@@ -86,7 +86,7 @@ async function stillOpen(confirmer: Confirmer, runs: readonly Open[]): Promise<O
   return found.flat();
 }
 
-/** The parts to which a rollout passes its pause, and that may have a node down. */
+/** The workflow ids of the rollout's parts that receive its pause and may have a node down. */
 function partsOf(status: ClusterStatus | FleetStatus): string[] {
   if ('members' in status) {
     const { cluster } = status.rollout;

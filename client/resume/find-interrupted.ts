@@ -133,7 +133,7 @@ async function findMigration(
   };
   const above = rolloutIdOf(id) === null ? null : clusterWorkflowId(replica.cluster);
   const run = await interrupted(sources, { id, answers, recalled, above, placed });
-  // A member that has not begun has nothing to continue without its rollout.
+  // A member that has not begun cannot be continued without its rollout.
   return above !== null && run?.parent === null && placed.record?.migrationId === null ? null : run;
 }
 
@@ -144,7 +144,7 @@ export function inputIn(argument: unknown): MigrationInput | undefined {
   return (given.start ?? given.state ?? given).input;
 }
 
-/** The run for which a resume starts a workflow. */
+/** The outermost interrupted run, for which a resume starts a workflow. */
 export function outermost(run: InterruptedRun): InterruptedRun {
   return run.parent !== null && 'id' in run.parent ? outermost(run.parent) : run;
 }

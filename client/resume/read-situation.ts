@@ -120,7 +120,11 @@ async function readStored(
   return answer;
 }
 
-/** @param part a running member, whose machine tells whether an interruption leads to a rescue */
+/**
+ * Reads the answers about a run's parents.
+ * @param part a running member. Its machine is asked whether an interrupted parent leads to a
+ *   rescue of the node
+ */
 async function readParents(reading: Reading, subject: string | null, part = ''): Promise<void> {
   const { sources, id, runs } = reading;
   const parent = subject === null ? null : await parentOf(sources, subject, id);
@@ -170,7 +174,10 @@ async function readRunning(
   ]);
 }
 
-/** A fleet may take a while to notice a terminated or deleted cluster, so Temporal is asked too. */
+/**
+ * Finds the parts without a valid account. A fleet may take a while to notice a terminated or
+ * deleted cluster, so Temporal is asked too.
+ */
 async function unaccounted(
   { sources, id }: Reading,
   run: string,

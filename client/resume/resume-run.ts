@@ -122,7 +122,7 @@ export async function resumeRunning(
   const needless = (): Promise<Accepted | null> => ifNeedless(sources, subject, lift);
   const unchanged = ifInterrupted || lift !== undefined ? await needless() : null;
   if (unchanged !== null) return unchanged;
-  // Even a run that has begun in the meantime must keep its holds.
+  // Send an empty `lift`, so that a run that has started in the meantime keeps its holds.
   const form = ifInterrupted ? { lift: [] } : { ...(lift && { lift }) };
   const { accounts, ...accepted } = await send({
     ...form,
@@ -177,7 +177,7 @@ async function ifNeedless(
   }
   const undoes = situation.decided?.some(({ id: name }) => lift.includes(name)) === true;
   const isLifted = lift.length > 0 && !isHeld && !undoes;
-  // Only the workflow can tell that a hold is gone.
+  // Only a workflow that has reported its holds can confirm that a hold is gone.
   return isLifted && accounts?.[0]?.holds !== undefined ? answer : null;
 }
 

@@ -28,7 +28,8 @@ export function recordedFacts(
   if (record === null || !belongsTo(record.migrationId, id))
     return { migration: belongsTo(record?.lastEnded, id) ? 'ended' : 'unbegun' };
   const { mode = 'stopped', phase, holds, startedMs } = record;
-  // From its stop to its start, a node has no storage to serve from, whatever its adapter says.
+  // Between its stop and its start, a node has no storage to serve from, whatever its adapter
+  // reports.
   const serves = hasProcess === true && (isStartPhase(phase) || record.isUnstopped === true);
   const isUnstarted = record.isUnstarted === true && hasProcess !== true;
   const notes = notesIn(record);
@@ -76,7 +77,8 @@ export function withLiveAccounts(
   );
   const reported = report.status?.accounts;
   const isOutdated = ({ subject }: Account): boolean => live.some((one) => one.subject === subject);
-  // A migration that cannot read its record does not know whether its node is down either.
+  // Keep `ask` from the report, because a migration that cannot read its record does not know
+  // whether its node is down.
   const withQuestion = (own: Account): Account => {
     const { ask } = reported?.find(({ subject }) => subject === own.subject) ?? {};
     return ask === undefined ? own : { ...own, ask };
