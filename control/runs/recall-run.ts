@@ -140,7 +140,8 @@ async function decisionsOf(
   const [kind, name = ''] = subject.split('/');
   const cluster = clusterWorkflowId(name);
   const { run = null } = (await store.runs.get({ subject: cluster, id: runId })) ?? {};
-  // A client names a member's run by the id of its rollout.
+  // A client may identify a member's run by the id of its rollout, so this is a single migration
+  // only if no such rollout is stored.
   if (kind === 'replica' && runId === id && run === null)
     return readDecisions(store, runId, [subject]);
   const fleet = given === undefined && run?.kind === 'cluster' ? run.coordinator : given;

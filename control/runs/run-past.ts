@@ -47,7 +47,7 @@ export function runPasts(lines: readonly AuditLine[]): RunPast[] {
       beforeStart.set(id, past);
       runs.set(id, afterStart(line, past));
     }
-    // A refused workflow has continued nothing, so its lines do not count.
+    // A workflow whose start was refused has not continued the run, so its lines are ignored.
     if (action === 'refuse-start') runs.set(id, beforeStart.get(id) ?? past);
     if (action === 'abandon') runs.set(id, { ...past, isAbandoned: true });
     if (action !== 'end') continue;
