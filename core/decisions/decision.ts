@@ -117,7 +117,7 @@ export function unknownAbandon(subject: string): Decision<'abandoned'> {
   return earlierDecision('abandoned', subject, unknownAuthor);
 }
 
-/** Completes a hold that an agent or a workflow before 0.17.0 has kept for this run. */
+/** Fills in the id and the subject of a hold that an agent or a workflow stored before 0.17.0. */
 export function holdOf(hold: PlainHold, run: string): Hold {
   const { id, subject, kind } = hold;
   if (id !== undefined && subject !== undefined) return { ...hold, id, subject };

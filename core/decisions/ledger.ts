@@ -66,7 +66,7 @@ export function within(ledger: Ledger, run: string): Decision[] {
   return ledger.filter(({ subject }) => subject === run || isAbove(run, subject));
 }
 
-/** The records that the copy would gain from the ledger. */
+/** The records of `ledger` that `copy` would gain by a merge. */
 export function lackedBy(copy: Ledger, ledger: Ledger): Decision[] {
   const known = new Set(copy.map(({ id }) => id));
   return merged(copy, ledger).filter(({ id }) => !known.has(id));
