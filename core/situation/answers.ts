@@ -152,7 +152,7 @@ function isUnfinished(run: RunAnswers): boolean {
   if (stored === undefined) return workflow === null ? reported !== undefined : !hasEnded;
   if (workflow === null) return stored.endedMs === null;
   if (!hasEnded) return stored.endedMs === null || stored.endedMs < workflow.startedMs;
-  // The store has a later start than Temporal, which was restored from a backup.
+  // If the store has a later start than Temporal, then Temporal was restored from a backup.
   const isLater = stored.endedMs === null && stored.startedMs > workflow.startedMs;
   return isLater && workflow.outcome !== 'finalized';
 }

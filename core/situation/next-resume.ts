@@ -41,14 +41,16 @@ function resumeFor(run: Run): Resume | null {
   return run.cause === null ? toLift(run) : toContinue(run);
 }
 
-/** An interrupted run continues together with its interrupted parents. */
+/**
+ * Chooses the resume for an interrupted run, which continues together with its interrupted parents.
+ */
 function toContinue(run: Run): Resume | null {
   const outermost = outermostInterrupted(run);
   const lift = abandonIds(outermost);
   const continueIt = lift.length > 0 ? { run, lift } : { run, ifInterrupted: true };
   const runningParent = outermost.steeredBy;
   if (runningParent === null) return continueIt;
-  // A parent that is held starts no part again.
+  // A held parent restarts no part, so the parent needs its resume first.
   const ofParent = resumeFor(runningParent);
   if (ofParent !== null) return ofParent;
   // A running parent starts a lost part again by itself, but a failed part only on request.
@@ -65,8 +67,8 @@ function abandonIds({ abandon, parts }: Run): string[] {
 }
 
 /**
- * A running part gets no permission while its parent is interrupted, unless the parent was
- * abandoned.
+ * Chooses the resume that continues a running part's interrupted parent, without which the part
+ * gets no permission. The part of an abandoned parent needs no such resume.
  */
 function toContinueParent({ isRunning, steeredBy: parent }: Run): Resume | null {
   if (!isRunning || parent?.cause == null || parent.cause === 'abandoned') return null;

@@ -65,7 +65,10 @@ export function automaticText({ subject, action }: Situation['automatic'][number
     : `the start of ${name} is no longer repeated, because it may have a process, or somebody may be repairing it, so it stays down until a resume`;
 }
 
-/** One clause for each fact. An abandon comes first, because a resume would undo it. */
+/**
+ * Describes the situation with one clause for each fact. An abandon comes first, because a resume
+ * would undo it.
+ */
 export function situationTexts(situation: Situation): string[] {
   const { subject, runs, holds, decided = [], machines = [], automatic, next } = situation;
   const own = runs.find((one) => one.subject === subject);

@@ -157,7 +157,10 @@ function startedMsOf({ own, stored, record, reported }: RunAnswers): number | nu
   return own?.startedMs ?? first ?? reported?.startedMs ?? null;
 }
 
-/** The machine's record takes precedence. A workflow's account counts only while it runs. */
+/**
+ * Whether the node is down. The machine's record takes precedence, and a workflow's account counts
+ * only while the workflow runs.
+ */
 function isDown({ isRunning, answers: { record, own, reported } }: Run): boolean {
   const account = isRunning ? (own ?? reported) : undefined;
   return (answered(record) ?? account)?.isDown === true;
@@ -176,7 +179,10 @@ function isUnchecked(run: Run): boolean {
   return run.cause !== null && answered(stored) === undefined;
 }
 
-/** Only an interrupted rollout depends on the store. A migration's pause is on its machine. */
+/**
+ * Why the store may lack a hold of the run. Only an interrupted rollout depends on the store,
+ * because a migration's pause is stored on its machine.
+ */
 function doubtOfStore(run: Run): Situation['store'] {
   if (isMigration(run) || run.cause === null) return null;
   const { stored } = run.answers;
