@@ -240,7 +240,8 @@ function forAttention(
     departed,
     attention: { next, ...wait },
   } = first;
-  // Neither a finalize nor a resume would get past a member that is gone.
+  // If a member is gone, neither a finalize nor a resume would help, so the fleet's failure waits
+  // also give way.
   const yielding = departed === undefined ? ['finalize'] : ['finalize', 'failed', 'budget'];
   if (own !== null && waitRuleOf(own.kind).person !== 'never' && !yielding.includes(own.kind))
     return null;
@@ -336,7 +337,8 @@ function openCluster(
   const ofAll = soaksAsWhole(reported) ? headlineOf(stage) : null;
   const members = own?.members ?? declared.map((one) => ({ ...one, headline: ofAll }));
   const byReport = total === 0 ? null : { members: moved, of: total };
-  // The fleet is not sent a report for each member that begins.
+  // Prefer the cluster's own wait, because the fleet does not get a report for each member that
+  // begins.
   const newest = own === null ? waiting : own.waiting;
   const holds = newest?.kind === 'paused' && situation ? holdsOf(cluster, situation) : [];
   const said = newest?.kind === 'member' ? null : (newest?.reason ?? null);

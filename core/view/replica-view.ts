@@ -144,7 +144,7 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
   // This resume is sent to the rollout, so the member's own workflow does not offer it.
   const needsResume = waiting?.code === 'run.interrupted' && report.situation?.next != null;
   const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
-  // A rollout asks once to finalize all its members.
+  // A rollout asks for one finalize for all its members, so a member's wait is shown as a soak.
   const isDecidedAbove = status.coordinator != null && waiting?.kind === 'finalize';
   const said = isDecidedAbove ? { ...waiting, kind: 'soak' } : waiting;
   const shown = {

@@ -34,7 +34,7 @@ export function fleetProgress({ counts, total, to, effect }: FleetView): RunProg
   if (counts === null || total === 0) return null;
   const names = Object.keys(tallyTones) as (keyof Tally)[];
   const parts = names.map((name) => ({ tone: tallyTones[name], count: counts[name] }));
-  // A cluster that had nothing to do is finalized too, but has no effect.
+  // A cluster that had nothing to do also counts as finalized, but reports no effect.
   const isUnchanged = counts.finalized > 0 && counts.soaking === 0 && effect === undefined;
   return {
     parts: parts.filter(({ count }) => count > 0),
