@@ -39,7 +39,10 @@ export function sharedPaths(
   return null;
 }
 
-/** The one directory that names the instance; null if its paths are scattered, or it has none. */
+/**
+ * The single directory that contains the instance; null if its paths are scattered, or it has no
+ * paths.
+ */
 export function directoryOf(families: FamilyRegistry, uris: InstanceUris): string | null {
   const paths = innerPaths(families, uris);
   return paths.length === 1 ? (paths[0] ?? null) : parentOf(paths);
@@ -79,7 +82,11 @@ class EnclosingFamilies extends FamilyRegistry {
   }
 }
 
-/** The families with which `parking.ts` finds the paths of this migration's source and target. */
+/**
+ * Returns the registry that `parking.ts` uses to find the paths of this migration's source and
+ * target. If one side's directory encloses the other side's, the registry is an
+ * `EnclosingFamilies`.
+ */
 export function familiesBetween(
   families: FamilyRegistry,
   sides: { readonly source: InstanceUris; readonly target: InstanceUris },

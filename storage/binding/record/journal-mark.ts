@@ -41,7 +41,7 @@ export async function requireMark(
   { hash, step, at }: JournalMark,
 ): Promise<void> {
   const found = await findLastLine(store.files, store.directory.journal, (_, own) => own === hash);
-  // A record that is only missing can be repaired from its copy.
+  // A missing record does not count as reverted, because it can be repaired from its copy.
   const recorded = (await store.read())?.revision ?? Infinity;
   if (found !== null && Number(found.line['revision']) <= recorded) return;
   throw fail('record.reverted', {
