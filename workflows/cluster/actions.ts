@@ -285,7 +285,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
     } else {
       const until = closesMs === null ? {} : { notAfterMs: closesMs };
-      // A stopped member is already out of the group, and the cutover is its way back in.
+      // The group check does not expire for a stopped member, which is already out of the group and
+      // returns through the cutover.
       const checked = candidateOf(member).staysUp ? { checkedUntilMs: expiresMs } : {};
       sendOrder(state, member, { order: 'approveCutover', by, proof, ...until, ...checked });
     }
@@ -297,7 +298,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     log.add(rollbackLine(state, member, back));
     noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
-    // The resume retries a failed step. It follows the rollback order, so no step goes forward.
+    // The resume retries a failed step. It is sent after the rollback order, so that no forward
+    // step runs.
     sendOrder(state, member, rollbackOrder({ ...member.back, by, reason }));
     sendOrder(state, member, { order: 'resume', by });
   },

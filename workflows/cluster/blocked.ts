@@ -1,6 +1,6 @@
 /**
- * A rollout that cannot begin ends without having changed anything, so that it stalls neither its
- * fleet nor the next run of a schedule (ROLL-7). Pure.
+ * A rollout that is blocked before it begins ends without changing anything, so that it stalls
+ * neither its fleet nor the next run of a schedule (ROLL-7). Pure.
  */
 import { waitFor } from '../shared/actions.ts';
 import { isHeld } from '../shared/decisions.ts';

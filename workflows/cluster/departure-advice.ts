@@ -74,7 +74,8 @@ export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'>
     kind: 'host-unreachable',
     reason: `${name} has left the Raft configuration`,
     remedy: `${first}. If it is gone for good, ${giveUp}.`,
-    // Autopilot also drops a server that is only switched off.
+    // Without a new server, suggest `doctor` first, because Autopilot also removes a server that is
+    // only switched off.
     next: state.departed.search?.hasNewServer === true ? next : `quorumshift doctor --host ${host}`,
   };
 }

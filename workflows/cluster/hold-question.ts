@@ -29,7 +29,7 @@ export function holdQuestion(state: ClusterState): HoldQuestion {
 export function heldActionOf(state: ClusterState, action: ClusterAction): HeldAction | null {
   // Asking a gate may have side effects, so a hold must delay that too.
   if (action.do === 'begin' || 'ask' in action) return 'begin';
-  // Even the cutover of a stopped member needs the store, for its audit line.
+  // Even the cutover of a stopped member waits for the store, which must record its audit line.
   if (action.do === 'permit') return action.proof === null ? 'begin' : 'cut-over-live';
   if (action.do === 'end-soak') return 'auto-finalize';
   if (action.do === 'transfer') return action.isRollback ? 'rollback' : 'transfer';

@@ -121,7 +121,8 @@ export function hasOwnHold(member: Member): boolean {
 export function isGoingBack(member: Member): boolean {
   const { report } = member;
   if (report === null || !isOpen(member)) return false;
-  // A wait for the group's lock belongs to a rollback, unless the migration has no phase yet.
+  // A member that waits for the group's lock is about to roll back, unless its migration has no
+  // phase yet.
   const isAsking = report.waiting?.kind === 'lease' && report.phase !== null;
   return report.rollingBack || isAsking;
 }

@@ -166,7 +166,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
       sendOrder(state, member, { order: 'throttle', by, bytesPerSecond });
     }
-    // A serving member rolls back in its turn, after a check of the group, and is not finalized.
+    // A serving member that waits for its turn gets no order now. It rolls back later, after a
+    // check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn) return;
     if (member.back !== null) sendOrder(state, member, rollbackOrder(member.back));

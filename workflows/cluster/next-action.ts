@@ -365,7 +365,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
 }
 
 /**
- * Whether the approval comes before the stop. A program upgrade has no cutover, and no node stays
+ * Whether the member needs its approval before the stop instead of before the cutover. That applies
+ * to a program upgrade, which has no cutover, and to a stopped migration, because no node may stay
  * down to wait for a person (AVAIL-5).
  */
 function isApprovedAtStop(state: ClusterState, member: Member): boolean {
@@ -433,7 +434,8 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   if (needsApproval && state.controls.approvedBy === null)
     return toRestartUnapproved(state, member, nowMs) ?? untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
-  // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
+  // A stopped member needs no check of the group, because the cutover brings the member back, and
+  // the group may need it (AVAIL-2).
   const isWayBack = awaitsCutoverDown(member);
   return (
     whileClosed(state, permission, nowMs) ??

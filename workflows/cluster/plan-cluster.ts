@@ -153,7 +153,8 @@ export function warningsOf(
   seen: readonly SeenMember[],
   plans: readonly Pick<MemberPlan, 'member' | 'findings'>[],
 ): NonNullable<ClusterPlan['warnings']> {
-  // A Vault standby cannot report its id, so the leader rates each member instead.
+  // Known programs get no warning. A Vault standby cannot report its Raft id, so the leader reports
+  // on each member instead.
   const ofAdapters = seen
     .filter(({ raft }) => raft !== null && raft.raftId === undefined && !raft.program)
     .map(({ member }) => ({ member, reason: unnamed }));

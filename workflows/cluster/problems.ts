@@ -47,7 +47,8 @@ export function reportProblems(state: ClusterState): void {
     mayHaveStoppedServer: () =>
       isHeld(state) || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
-    // A failure has the fleet as its subject, because the fleet's resume is its remedy.
+    // A failure's notification names the fleet as its subject, because the remedy is a resume of
+    // the fleet.
     subject: (kind) =>
       (kind === 'failed' && failureOf(state) && !needBehindWait(state) && fleetIdOf(state)) ||
       workflowInfo().workflowId,

@@ -34,7 +34,7 @@ export function show(state: ClusterState, action: ClusterAction, nowMs: number):
   }
   const { waiting } = action;
   noteWait(state, waiting, nowMs);
-  // Keep showing the failure, or a fleet would count the cluster as running without a slot.
+  // Keep showing the failure. Otherwise a fleet would count the cluster as running without a slot.
   const isMinor =
     ['paused', 'window', 'frozen'].includes(waiting.kind) ||
     (waiting.kind === 'member' && whileLeaderIsDue(state) !== null);

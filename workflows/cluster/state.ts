@@ -96,7 +96,7 @@ export class ClusterState {
    */
   news = 0;
 
-  // Only this file changes the following fields.
+  // Only this file changes this group of fields.
   readonly rollout: ClusterRollout | null = null;
   readonly members: readonly Member[] = [];
   /** The wait that a status shows. */
@@ -106,7 +106,7 @@ export class ClusterState {
   /** Only decisions.ts changes the ledger. */
   decisions: Ledger = [];
 
-  // Only the files in parts/ change the following fields.
+  // Only the files in parts/ change this group of fields.
   readonly stages: Readonly<Stages> = new Stages();
   readonly controls: Readonly<Controls>;
   readonly checks: Readonly<Checks> = new Checks();
@@ -118,7 +118,7 @@ export class ClusterState {
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
 
-  // Only the files in shared/ change the following fields, which a fleet has too.
+  // Only the files in shared/ change this group of fields, which a fleet has too.
   readonly storing: Readonly<Storing> = { stage: 'reading', version: 0 };
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   readonly freezes: Readonly<Freezes> = new Freezes();
@@ -278,7 +278,8 @@ export function haveAllEnded(state: ClusterState): boolean {
 
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.stages.lifecycle.is === 'ended') return 'ended';
-  // A rollout that ends early stays in `preflight`, or its fleet would count it as a soaked canary.
+  // A rollout that ends early stays in `preflight`. Otherwise its fleet would count the rollout as
+  // a canary that has soaked.
   if (state.earlyEnd.reason !== undefined || state.takeover.conflict !== undefined)
     return 'preflight';
   const isForward = state.stages.direction.is === 'forward';
