@@ -29,7 +29,8 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
     const subject = clusterWorkflowId(cluster);
     if (named.has(subject)) continue;
     const isStarting = report === null || (report.stage === 'preflight' && report.waiting === null);
-    // A restarted cluster has yet to report the pause that the store has for it.
+    // A restarted cluster has not yet reported any pause that the store has for it, so its holds
+    // are unknown.
     if (isStarting && isResumed(state)) parts.push({ subject });
     // A held fleet names its clusters in progress, so that a status can check that they still run.
     else if (isHeld(state)) parts.push({ subject, holds: [] });

@@ -104,8 +104,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
       restoreFailure(state, member);
       if (run?.wasMoving !== true) continue;
-      // An operator has already resumed after this loss, so the next loss is restarted
-      // automatically.
+      // An operator has already resumed after this loss, so if the workflow is lost again, it is
+      // restarted automatically.
       Object.assign(member, { lost: 0, mayBeDown: true });
     }
     if (state.opening.is === 'adopted') state.opening = { ...state.opening, lostFrom: next };
@@ -328,7 +328,8 @@ function begunAmong(
 }
 
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {
-  // A cluster that was rolling back continues before any other, as if it had begun last.
+  // A cluster that was rolling back must continue before any other, so it is numbered as if it had
+  // begun last.
   const begun =
     noteBegun(state, position) +
     (state.stored.rollingBack.includes(cluster) ? state.queue.total : 0);

@@ -20,7 +20,8 @@ export function takeDecisions(
   beforeSending();
   if (!gained.some(isHeeded)) return;
   const ordered = new Set(state.orders.map(({ to }) => to));
-  // Clusters in progress first, because each needs a signal, and all are sent at once.
+  // Send to the clusters in progress first, because every cluster needs its own signal, and all
+  // signals are queued at once.
   const moving = clustersAt(state, 'under-way', 'between-steps', 'failed');
   for (const member of [...moving, ...clustersAt(state, 'soaking', 'soaked')])
     if (!member.absent && !ordered.has(member.cluster))

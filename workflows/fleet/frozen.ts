@@ -97,7 +97,7 @@ export function holdQuestion(state: FleetState): HoldQuestion {
   return {
     request: () => ({ id, freezesOf: { snapshot } }),
     isFrozen: () => waitsForLift(state, Date.now()),
-    // One question serves all clusters that have not begun, so a fleet can afford to ask often.
+    // One request covers all clusters that have not begun, so a fleet can afford to poll often.
     longestPollMs: 60_000,
   };
 }

@@ -173,12 +173,14 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   if (blocked.length > 0) return { do: 'give-up', clusters: namesOf(blocked) };
   const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
-  // A failed cluster may have a member out of service, which rolls back when it is resumed.
+  // After the deadline, only retry failed clusters. Such a cluster may have a member out of
+  // service, which rolls back when the cluster is resumed.
   if (nowMs >= deadlineMsOf(state)) return toRetry(state);
   const { window, request } = state;
   if (request.policy.windows.length > 0 && holdsBack('closed-window', 'begin')) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
-    // A cluster checks the window itself before it stops a member.
+    // Retries may run outside the window, because a cluster checks the window itself before it
+    // stops a member.
     if (!window.isOpen) return toRetry(state);
   }
   const retry = toRetry(state);
@@ -257,7 +259,8 @@ function toRollBack(state: FleetState): FleetAction | null {
     .toSorted(
       (a, b) => keepsSlots(b) - keepsSlots(a) || isUrgent(b) - isUrgent(a) || b.begun - a.begun,
     );
-  // Without a bound, every run would read the machines of all clusters while the slots are taken.
+  // Consider only the first clusters. Otherwise every run would read the machines of all clusters
+  // while the slots are taken.
   const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
   const slots = new Slots(limits, { underWay: going, soaking: 0 });
   const chosen = whoBegins(near, slots);
@@ -269,8 +272,8 @@ function toRollBack(state: FleetState): FleetAction | null {
 /** With `finalize: per-wave`, finalizes a wave once all its clusters have soaked. */
 function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
-  // The target may have caused the failures, and then the clusters that have soaked need their
-  // sources.
+  // Do not finalize, because the target may have caused the failures. The clusters that have soaked
+  // would then need their sources.
   if (hasSpentBudget(state)) return null;
   const number = waveNumber(state);
   // After the deadline a wave consists of the clusters that have begun.

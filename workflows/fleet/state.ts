@@ -66,7 +66,9 @@ export interface FleetRequests {
   abandon: { readonly reason: string };
 }
 
-/** How a rollout takes up the work of earlier runs: unopened → adopting → adopted. */
+/**
+ * The stages in which a rollout adopts the clusters of earlier runs: unopened → adopting → adopted.
+ */
 export type Opening =
   | { readonly is: 'unopened' }
   /** The store did not know the rollout, so there is nothing to adopt. */
@@ -98,7 +100,7 @@ export class FleetState {
   /** Only decisions.ts changes the ledger. */
   decisions: Ledger = [];
 
-  // Only the files in parts/ change the following fields.
+  // Only the files in parts/ change this group of fields.
   readonly controls: Readonly<Controls>;
   readonly queue: Readonly<Queue> = new Queue();
   readonly waves: Readonly<Waves>;
@@ -124,7 +126,7 @@ export class FleetState {
     failed: {},
   };
 
-  // Only the files in shared/ change the following fields, which a cluster has too.
+  // Only the files in shared/ change this group of fields, which a cluster has too.
   readonly storing: Storing = { stage: 'reading', version: 0 };
   readonly freezes = new Freezes();
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
@@ -187,7 +189,10 @@ export function wavesOf({ request, queue }: FleetState): readonly PlannedWave[] 
   return total === 0 ? [] : planWaves(request.policy.waves, total);
 }
 
-/** The wave whose clusters may begin, or are to soak. Failures within the budget are ignored. */
+/**
+ * The number of the current wave, whose clusters may begin or still have to soak. Failures within
+ * the budget are ignored.
+ */
 export function waveNumber(state: FleetState): number {
   const waves = wavesOf(state);
   const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking', 'foreign');
