@@ -141,7 +141,10 @@ export interface WithSignals {
   readonly inbox?: readonly InboxMessage[];
 }
 
-/** The resume that has started a workflow. A retry of that request must not lift a pause. */
+/**
+ * Identifies the resume that started a workflow, so that a retry of that request does not lift a
+ * pause.
+ */
 export interface Resuming extends WithSignals, WithDecisions {
   readonly resume?: Pick<Operation, 'operationId' | 'by'> & Pick<Lifting, 'lift'>;
 }
@@ -169,7 +172,10 @@ export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
 
 /* A replica's migration: `replica/<cluster>/<member>`. */
 
-/** The members of a group and their agents, which a rollout's migration asks before a rollback. */
+/**
+ * The members of a group and their agents. A member's migration queries these agents before a
+ * rollback.
+ */
 export interface GroupRoster {
   /** The members that an operator has given up (ROLL-9). Absent if there are none. */
   readonly givenUp?: readonly string[];
