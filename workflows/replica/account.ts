@@ -13,8 +13,8 @@ export function replicaAccount(state: ReplicaState): Account {
   const paused = isPaused(state);
   const [mode, phase] = [modeOf(state), phaseOf(state)];
   const hasFailed = problem !== null || abandon !== null;
-  // A fence keeps a node down. Without a fence, somebody may start or stop the node while no step
-  // runs, so its machine must be asked.
+  // A fence keeps a node down. Without a fence, somebody may start or stop the node between steps,
+  // so the machine must be asked whether the node is down.
   const mayBeUnstopped = state.view?.rollingBack && !hasStoppedNode(state.steps.results);
   const isUnfenced =
     isNodeStopped(mode, phase) &&

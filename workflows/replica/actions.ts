@@ -285,8 +285,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       noteJournaled(state, downtime, Date.now());
     }
     noteLocalPause(state, answer);
-    // Only a workflow that owned the replica before notifies of a rescue. After an interruption,
-    // the operator's resume shows the state of the nodes.
+    // Notify about a rescue only if this workflow owned the replica before. After an interruption,
+    // the output of the operator's resume shows the state of the nodes.
     if (answer.rescue && state.view !== null) state.rescue.found = answer.rescue;
     if (answer.kind === 'owned') {
       if (isNew) machine.isUntouched = true;

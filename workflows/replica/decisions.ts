@@ -1,7 +1,8 @@
 /**
  * Applies the decisions in a migration's ledger (OPS-16). The migration's own pause delays every
- * action. A rollout's hold also keeps a stopped node down. However, the migration passes (ignores)
- * a rollout's hold that stands during its soak, or when a person requests its rollback. Pure.
+ * action. A rollout's hold also keeps a stopped node down. The migration passes (ignores) a
+ * rollout's hold in two cases: the migration is soaking, or a person requests a rollback while the
+ * hold stands. Pure.
  */
 import type { RequestedControl } from '../../activities/messages/migration.ts';
 import {

@@ -43,8 +43,8 @@ export function untilGatesPass(
 }
 
 /**
- * Waits for the first pass without the group's lock. If that pass expires while the migration waits
- * for its group, {@link untilGatesPass} asks again.
+ * Waits for the gates' first pass without holding the group's lock. If that pass expires while the
+ * migration waits for its group, {@link untilGatesPass} asks the gates again.
  */
 export function whileGated(
   state: ReplicaState,

@@ -98,7 +98,7 @@ export function whileFrozenBefore(
   return frozen && withoutRisk(state, frozen, nowMs);
 }
 
-/** Waits without the group's lock, and notices if the node is down. */
+/** Waits without holding the group's lock, and checks during the wait whether the node is down. */
 export function withoutRisk(
   state: ReplicaState,
   wait: ReturnType<typeof waitFor<Problem>>,
@@ -136,7 +136,8 @@ export function holdQuestion(state: ReplicaState): HoldQuestion {
   const { replica, migrationId: id } = state.input;
   return {
     request: () => ({ id, freezesOf: { clusters: state.locks.known ?? [replica.cluster] } }),
-    // A store that refuses audit lines may still answer this question.
+    // Also poll while the store is unavailable, because a store that refuses audit lines may still
+    // answer this question.
     isFrozen: () =>
       state.waiting?.kind === (state.log.problem === null ? 'frozen' : 'host-unreachable'),
   };

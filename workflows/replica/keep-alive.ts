@@ -14,7 +14,10 @@ import { noteLocalPause } from './parts/controls.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
-/** Several calls in a row must be lost before the agent acts. */
+/**
+ * The number of keep-alives in each rescue period. Several calls in a row must be lost before the
+ * agent starts the node.
+ */
 const callsPerPeriod = 4;
 /** A lost call is repeated after this delay, which doubles with each further lost call. */
 const firstAgainMs = 1_000;

@@ -74,7 +74,10 @@ function fingerprint(state: ReplicaState): readonly unknown[] {
   ];
 }
 
-/** A paused copy is still a running step, so the workflow has no wait to show for it. */
+/**
+ * Whether the migration is paused during a step. A paused copy is still a running step, so the
+ * workflow has no wait to show for that pause.
+ */
 export function isPausedInStep(state: ReplicaState): boolean {
   return isPaused(state) && state.waiting === null && state.stage === 'running';
 }

@@ -96,7 +96,7 @@ export class ReplicaState {
   readonly locks = new LockState();
   readonly rollout: RolloutLink;
 
-  // Only the files in parts/ change the following fields.
+  // Only the files in parts/ change this group of fields.
   readonly controls: Readonly<Controls>;
   readonly decided: Readonly<Decided> = new Decided();
   readonly trouble: Readonly<Trouble> = new Trouble();

@@ -63,7 +63,7 @@ export function noteResumed({ trouble }: Whole, phase: Phase | null): void {
   if (trouble.problem !== null) trouble.resumedIn = phase;
 }
 
-/** Clears the offered choices and the resumed phase, because a step has answered. */
+/** Clears `choices` and `resumedIn`, which are outdated once a step has returned a result. */
 export function forgetQuestion({ trouble }: Whole): void {
   trouble.choices = [];
   trouble.resumedIn = null;
