@@ -58,7 +58,8 @@ export class RunPermit {
     if (this.stop !== null) return this.stop.how;
     const { exists, paused = false, createdMs = 0, triggeredAtMs } = found;
     if (!exists || createdMs > startTime.getTime()) return 'deleted';
-    // A run that Temporal has buffered behind the previous run got no signal.
+    // A run that Temporal buffered behind the previous run received no signal, so it reads the time
+    // of the pause from the previous result.
     const { stoppedAtMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
     const isFirstReading = this.isTriggeredInPause === undefined;
     const isBeforePause = (triggeredAtMs?.[workflowId] ?? dueMsOf(rolloutId)) < stoppedAtMs;

@@ -158,7 +158,7 @@ async function runInTurn(
     state.rolloutId = rolloutId;
     if (!hasWaited) await report(run, 'waiting');
     await condition(() => permit.stop !== null, lookMs);
-    // A rollout that soaks for a week keeps this run waiting for a week.
+    // Continue as new, because this run may wait for a rollout that soaks for a week.
     if (workflowInfo().continueAsNewSuggested && permit.stop === null)
       await continueAsNew<typeof scheduledFleet>(checkpoint());
   }

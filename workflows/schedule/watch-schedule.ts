@@ -17,7 +17,10 @@ import { keepMarked } from '../shared/checkpoint.ts';
 import { onSignal, serveSignals } from '../shared/inbox.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
-/** After the catch-up window of a minute it is known whether a run has begun. */
+/**
+ * The delay after a run's scheduled time. Once the catch-up window of a minute has passed, it is
+ * known whether the run has begun.
+ */
 const afterRunMs = 90_000;
 
 /** A schedule that is changed, or deleted, is detected after this time at the latest. */
