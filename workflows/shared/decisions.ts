@@ -114,8 +114,8 @@ export function endedBy(
 }
 
 /**
- * Refuses a `--lift` that would leave the run held by a hold of its own, or that ends nothing.
- * @param known.isRead the workflow has read the store's copy
+ * Refuses a `--lift` that omits one of the run's own holds, or that ends no decision.
+ * @param known.isRead the workflow has read the store's copy of the ledger
  */
 export function requireNamed(
   state: Decided,

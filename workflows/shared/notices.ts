@@ -71,7 +71,8 @@ export function keepNotifying(
   const isNotified = () => keyNow() === (notified[topic] ?? '');
   const nextId = noticeIds(topic);
   const idField = (key: string): string => `unconfirmed ${topic} ${key}`;
-  // An event that has ended since the previous run needs a new id if it returns.
+  // Forget the ids of events that have ended since the previous run, so that an event that returns
+  // gets a new id.
   for (const field of Object.keys(notified))
     if (field.startsWith(idField('')) && field !== idField(keyNow())) delete notified[field];
   const run = async () => {

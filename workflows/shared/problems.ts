@@ -44,11 +44,14 @@ export interface Told {
   /** The notified problem's remedy. Empty once that problem is over. */
   remedy: string;
   atMs: number;
-  /** The run only waited for a decision, so the return of `members` is not notified. */
+  /** The run only waited for a decision, so no notification is sent when `members` serve again. */
   isRoutine?: boolean;
   /** The remedy of the overdue stop that was notified, for as long as that stop lasts. */
   overdue?: string;
-  /** The notification said that a failed start is retried, so giving up is notified too. */
+  /**
+   * The notification said that a failed start is retried, so another notification follows if the
+   * retries are given up.
+   */
   hasPromised?: boolean;
   /**
    * The notification, kept until the store confirms it. The next run resends it with the same id.

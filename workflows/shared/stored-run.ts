@@ -28,7 +28,7 @@ export interface Storing {
    * not written to the store yet.
    */
   stage: 'reading' | 'read' | 'stored';
-  /** The workflow began with a whole checkpoint, so the store's copy is not newer. */
+  /** The workflow began with a complete checkpoint, so the store's copy cannot be newer. */
   isRestored?: true;
   /** The version that was sent last. */
   version: number;
