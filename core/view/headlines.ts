@@ -54,8 +54,8 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'rolling-back': ['back', 'Rolling back'],
   // If the fleet has this stage but not the wait `budget`, its failed clusters are being retried.
   'budget-spent': ['moving', 'In progress'],
-  // In a list, the state of a fleet in which a cluster needs a person, but the fleet's own wait
-  // does not.
+  // Lists show this state for a fleet if one of its clusters needs a person while the fleet itself
+  // needs nobody.
   attention: ['failed', 'A cluster needs attention'],
   'member-rolled-back': ['asks', 'A member was rolled back'],
   stopped: ['held', 'Stopped'],
