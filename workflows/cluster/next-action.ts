@@ -137,7 +137,8 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
 function toSettleInput(state: ClusterState): ClusterAction | null {
   if (state.takeover.answer !== undefined)
     return { do: 'take-over', recalled: state.takeover.answer };
-  // Without the store, the rollout still finds its members, and rolls them back.
+  // Wait for the store only until it is reported as unavailable. The rollout can still find its
+  // members and roll them back without the store.
   if (state.storing.stage === 'reading' && state.log.problem === null) return { do: 'await-store' };
   if (state.departed.dropsDeletedFor !== undefined)
     return { do: 'give-up-deleted', by: state.departed.dropsDeletedFor };
