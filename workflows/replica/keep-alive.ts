@@ -35,8 +35,9 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
     lost = (await tellAgent(state)) ? 0 : lost + 1;
     if (lost > 0) await untilOneIsBack([host]);
     const againMs = lost > 0 ? firstAgainMs * 2 ** (lost - 1) : Infinity;
-    // Each step clears the machine's note that the node is meant to stay down. The note is sent
-    // again if the wait outlasts the step, as with a repeated start or a decision.
+    // Each step clears the machine's note that the node is meant to stay down. If the wait
+    // continues after a step, such as a repeated start or a recorded decision, the note is sent
+    // again.
     const isOutdated = (): boolean =>
       isMeantToWait(state) !== holds || (holds && state.machine.step !== step);
     // The call is repeated even while the node is meant to stay down, because a reverted machine
