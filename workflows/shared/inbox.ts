@@ -52,7 +52,10 @@ export function repeatUpdates<Requests>(
   }
 }
 
-/** Keeps a logged request until the run knows the parts that it concerns. */
+/**
+ * Postpones a request whose audit line is already written, until the run has found the members or
+ * clusters that the request applies to.
+ */
 export function postpone(state: WithInbox, request: Pick<InboxMessage, 'name' | 'given'>): void {
   state.inbox = [...state.inbox, { kind: 'logged', ...request }];
 }
