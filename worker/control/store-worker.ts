@@ -22,7 +22,7 @@ import { notifyOfStranded, showStore } from './handover/earlier-store.ts';
 import { keepSchedules } from './keep-schedules.ts';
 import { StoreRefill, temporalSource } from './refill-store.ts';
 
-/** Most wait for the disk, one after the other; some call the server. */
+/** Most activities wait for the disk, one after the other; some call the server. */
 const concurrentActivities = 32;
 
 /** A fleet's rollout has some ten activities a second here. */
@@ -32,7 +32,9 @@ const pollers = { type: 'simple-maximum', maximum: 4 } as const;
 const shutdownGraceMs = 5_000;
 
 export interface StoreWorker {
-  /** Resolves when it has drained, and the store is closed; rejects when it failed. */
+  /**
+   * Resolves when the worker has drained and the store is closed, and rejects if the worker fails.
+   */
   run(): Promise<void>;
   shutdown(): void;
 }
