@@ -5,7 +5,7 @@
  * The copy is discarded. The source from before the cutover is kept until finalize, as before the
  * rollback. The record then has no proof, so a later rollback copies the state back again.
  */
-import { assert } from '../../core/errors.ts';
+import { assert, hasCode } from '../../core/errors.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
 import type { LeftAside } from '../../schemas/binding-record.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
@@ -43,7 +43,14 @@ export const forwardRestore: StepBody = async (step) => {
   const missing = await locationDoubt(inspect(step), 'source');
   const why = `a copy back that was cancelled. ${missing ?? ''}, so nothing was deleted there`;
   const left: LeftAside = { kind: 'instance', uris, tag, why };
-  if (missing === null) await discardCopy(step);
+  try {
+    if (missing === null) await discardCopy(step);
+  } catch (error) {
+    // A directory at the source's path may hold writes, such as on a disk that was mounted again.
+    // `rollback-fence` parks it, and `rollback-digest` judges it.
+    if (!hasCode(error, 'fence.unexpected')) throw error;
+    return giveUp(step, error.message);
+  }
   const ending = await (missing === null
     ? discardStaging(step, { discarded: tag })
     : discardStaging(step, { kept: tag, reason: why }, [left]));

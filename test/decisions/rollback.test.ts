@@ -310,6 +310,9 @@ stories('a copy back is given up if either side is lost, and deletes nothing [CU
 });
 
 const cancelled = `${deciding}, cancel, repoint`;
+const lostUnfenced =
+  'at soak, target is written, source is unfenced by hand, source is unmounted, rollback, accept source-lost';
+const remounted = `${lostUnfenced}, at rollback-digest, at validate, source is mounted, cancel`;
 
 stories('a cancelled rollback returns only to a target that has every write [CUT-6] [CUT-12]', {
   [`${cancelled}, admit`]: records({ migration: { phase: 'start', rollback: null } }),
@@ -337,7 +340,10 @@ stories('a cancelled rollback returns only to a target that has every write [CUT
   ],
   [`${copied}, cancel, forward-digest, source loses its fences, forward-restore`]: parksBoth,
   [`${copied}, cancel, forward-digest, source loses its fences, source starts empty, forward-restore`]:
-    refuses('fence.unexpected'),
+    looksAgain(/a directory/),
+  [`${remounted}, forward-restore`]: looksAgain(/a directory/),
+  [`${remounted}, forward-restore, at ended`]: holds('source', 12n),
+  [`${remounted}, forward-restore, at validate, cancel, forward-restore`]: goesTo('repoint'),
   [`${copied}, cancel, forward-digest, target loses an entry, forward-restore`]:
     looksAgain(/gone backwards/),
   [`${copied}, cancel, forward-digest, source is unmounted, forward-restore`]: [
