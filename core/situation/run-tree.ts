@@ -41,17 +41,25 @@ export function treeOf(subject: string, given: readonly RunAnswers[]): Run {
   const isListed = given.some((one) => one.subject === subject);
   const all = isListed ? given : [...given, { subject }];
   const stored = merged(...all.map(({ kept }) => kept));
+  const passedOn = merged(all.flatMap(parentsHolds));
   const runs = new Map<string, Run>();
   let fleet: Run | undefined;
   for (const answers of all.toSorted(inOrder)) {
     const [kind, name] = answers.subject.split('/');
     const cluster = kind === 'replica' ? runs.get(`cluster/${name}`) : undefined;
-    const run = runOf(answers, cluster ?? fleet, stored);
+    const fromParts = passedOn.filter((hold) => hold.subject === answers.subject);
+    const run = runOf(answers, cluster ?? fleet, [...stored, ...fromParts]);
     for (const parent of run.parents) parent.parts.push(run);
     if (kind === 'fleet') fleet = run;
     if (!runs.has(run.subject)) runs.set(run.subject, run);
   }
   return runs.get(subject) ?? runOf({ subject }, undefined, []);
+}
+
+/** A part may have a new hold of its rollout before the store has it. */
+function parentsHolds({ subject, own, record }: RunAnswers): Hold[] {
+  const holds = own?.holds ?? answered(record)?.holds ?? [];
+  return holds.filter((hold) => hold.subject !== subject && !isPlaceholder(hold));
 }
 
 /** The sources answer in any order, which must not change a situation. */

@@ -200,3 +200,12 @@ test('a cluster’s request to query a member’s machine is kept even if that m
   const migrations = [{ run: 'running', status: { accounts: [own] } }];
   expect(withLiveAccounts({ run: 'running', status, migrations })).toEqual([{ ...own, ask: 'm1' }]);
 });
+
+test('a cluster’s pause that only a member’s machine has yet is shown as the cluster’s', () => {
+  const hold = pause('ann');
+  const runs = [{ subject: cluster }, { subject: member, record: { ...record, holds: [hold] } }];
+  expect(situationOf({ subject: member, runs })).toMatchObject({
+    holds: [{ id: hold.id, subject: cluster }],
+    next: { subject: cluster },
+  });
+});

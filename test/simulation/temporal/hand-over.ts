@@ -92,8 +92,11 @@ function decisionsOf(run: WorkflowRun): object | null {
   if (checkpoint.kind === 'cluster' && checkpoint.input === null) return null;
   // The new workflow of a lock may grant a waiting request at once.
   if (checkpoint.kind === 'lock' && checkpoint.queue.length > 0) return null;
-  const status = run.query(queries[run.type] ?? 'leaseStatus') as Record<string, unknown>;
-  const { input, rollout, policy, paused, bytesPerSecond, holders } = status ?? {};
+  const status = run.query(queries[run.type] ?? 'leaseStatus') as
+    | Record<string, unknown>
+    | undefined;
+  if (status === undefined) return null;
+  const { input, rollout, policy, paused, bytesPerSecond, holders } = status;
   const kept = without<Record<string, unknown>, string>({ ...checkpoint }, passing);
   return { input, rollout, policy, paused, bytesPerSecond, holders, kept };
 }
