@@ -37,11 +37,8 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
   if (report?.departed !== undefined) return report.attention;
   if (standing === 'failed') {
     if (retry || (rollbackOf(state) !== null && !member.rollingBack)) return undefined;
-    if (member.rolledBack !== undefined) {
-      const next = `quorumshift fleet skip ${fleet} ${cluster}`;
-      const remedy = rolledBackRemedy(state, member);
-      return { kind: 'stopped', reason: member.reason ?? '', remedy, next, sinceMs: heardMs };
-    }
+    const back = rollbackAdvice(state, member);
+    if (back !== undefined) return { kind: 'stopped', ...back, sinceMs: heardMs };
     return {
       kind: 'failed',
       reason: member.reason ?? report?.reason ?? report?.waiting?.reason ?? 'a member failed',
@@ -52,6 +49,26 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
   }
   if (standing === 'foreign' && stall?.isNotified !== true) return undefined;
   return stallOf(state, member) ?? report?.attention;
+}
+
+/**
+ * The advice for a halted cluster that has no failure, because a person has rolled back the cluster
+ * or some of its members. A plain resume would change nothing there.
+ */
+export function rollbackAdvice(
+  state: FleetState,
+  member: FleetCluster,
+): { reason: string; remedy: string; next: string } | undefined {
+  const { cluster, absent, report, accounts = [] } = member;
+  if (member.rolledBack !== undefined) {
+    const next = `quorumshift fleet skip ${state.request.fleet} ${cluster}`;
+    return { reason: member.reason ?? '', remedy: rolledBackRemedy(state, member), next };
+  }
+  const isDecided =
+    accounts.some(({ staysBack }) => staysBack) && !accounts.some(({ hasFailed }) => hasFailed);
+  if (absent || !isDecided || report?.waiting?.kind !== 'stopped') return undefined;
+  const next = `quorumshift cluster status ${cluster}`;
+  return { reason: report.waiting.reason, remedy: `"${next}" shows the choices`, next };
 }
 
 function stallOf(state: FleetState, member: FleetCluster): Attention | null {

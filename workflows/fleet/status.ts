@@ -13,12 +13,11 @@ import { isHeld } from '../shared/decisions.ts';
 import { passesOf } from '../shared/gate-passes.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { fleetAccounts, holdAdvice } from './accounts.ts';
-import { attentionOf } from './attention.ts';
+import { attentionOf, rollbackAdvice } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { rollbackRecordOf } from './decisions.ts';
 import { freezeFinder, passedOver } from './frozen.ts';
 import { knownEffect } from './parts/tally.ts';
-import { rolledBackRemedy } from './results.ts';
 import {
   againstBudget,
   clustersAt,
@@ -159,14 +158,12 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const missing = log.missing ?? state.clusters.find(isUnread)?.report?.waiting;
   if (missing) return { kind: 'failed', reason: missing.reason, remedy: missing.remedy };
   if (rollback !== null) return ofRollback(state);
-  const failed = clustersAt(state, 'failed').flatMap((one) => (one.rolledBack ? [] : one.cluster));
+  const halted = clustersAt(state, 'failed');
+  const failed = halted.flatMap((one) => (rollbackAdvice(state, one) ? [] : one.cluster));
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
-  const isLeftBack = clustersAt(state, 'failed').every(({ rolledBack }) => rolledBack);
-  const [back] = isLeftBack ? clustersAt(state, 'failed') : [];
-  const ofBack = back && {
-    reason: `${back.cluster}: ${back.reason ?? ''}`,
-    remedy: rolledBackRemedy(state, back),
-  };
+  const [back] = failed.length === 0 ? halted : [];
+  const advice = back && rollbackAdvice(state, back);
+  const ofBack = advice && { reason: `${back.cluster}: ${advice.reason}`, remedy: advice.remedy };
   if (hasSpentBudget(state)) {
     if (ofBack) return { kind: 'budget', ...ofBack };
     // The failed clusters are being retried, and the others wait for the outcome.
