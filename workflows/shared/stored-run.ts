@@ -89,11 +89,8 @@ export function wasRequested(
  */
 export function keepStored(state: Stored, stored: () => StoredRun | undefined): () => boolean {
   const present = () => (state.storing.stage === 'reading' ? undefined : stored());
-  const writeOf = (given: StoredRun) => ({
-    subject: workflowInfo().workflowId,
-    version: state.storing.version,
-    ...given,
-  });
+  const subject = workflowInfo().workflowId;
+  const writeOf = (given: StoredRun) => ({ subject, version: state.storing.version, ...given });
   setHandler(defineQuery(storedRunQuery), () => {
     const given = present();
     return given === undefined ? null : writeOf(given);

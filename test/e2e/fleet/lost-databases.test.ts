@@ -24,7 +24,7 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
   beforeAll(async () => {
     environment = await FleetEnvironment.create({
       machines: 1,
-      clusters: ['a', 'b', 'c', 'd'],
+      clusters: ['a', 'b', 'c', 'd', 'before', 'after'],
       withOneLeft: ['a', 'b', 'c'],
     });
     schedules = new ScheduleClient({ client: environment.temporal });
@@ -100,6 +100,42 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
       expect(lines.map(({ action }) => action)).toEqual(['start', 'abandon', 'end']);
       expect(readFileSync(environment.path('notices'), 'utf8')).toMatch(/fleet\/lost.*fleet pin/);
       await expect(again()).rejects.toMatchObject({ code: 'run.abandoned' });
+    },
+  );
+
+  test.each(['before', 'after'])(
+    'a rollback since the backup stands if the rollout is terminated %s the restore [OPS-16]',
+    long,
+    async (when) => {
+      const name = when;
+      const files = await environment.files({ finalize: 'manual' });
+      await environment.cli('fleet', 'start', name, ...files, '--clusters', name);
+      await environment.until(name, 'its soak', ({ waiting }) => waiting?.kind === 'finalize');
+      await environment.cli('backup', environment.path(name));
+      await environment.cli('rollback', `${name}/n2`, '--reason', 'slow');
+      const untilBack = () =>
+        environment.untilCluster(name, 'n2 stays back', ({ members, waiting }) => {
+          const isBack = members.some(({ stage }) => stage === 'rolled-back');
+          return isBack && waiting?.remedy?.includes('--lift') === true;
+        });
+      await untilBack();
+      const terminate = async () => {
+        for (const kind of ['fleet', 'cluster'])
+          await environment.workflow(`${kind}/${name}`).terminate();
+      };
+      await environment.kill('control');
+      if (when === 'before') await terminate();
+      await restore(name);
+      await environment.run(['control']);
+      if (when === 'after') await terminate();
+
+      expect(await said('fleet', 'resume', name)).toMatch(/^[08] /);
+      await untilBack();
+      expect(await said('cluster', 'status', name)).toContain(`rolled ${name}/n2 back: slow`);
+      expect((await environment.primaries(name))[1]).toBe(environment.sources(name)[1]);
+      expect(await said('audit', 'list', '-o', 'json')).toContain('store.refill');
+      await environment.cli('fleet', 'rollback', name);
+      await environment.outcome(name);
     },
   );
 

@@ -1,7 +1,9 @@
 /** Two people steer one rollout. Neither undoes a decision that they have not named [OPS-16]. */
 import { describe, expect, test } from 'vitest';
 
+import { keepRun, type RunWrite } from '../../../control/runs/stored-decisions.ts';
 import type { ResumeForm } from '../../../core/situation/commands.ts';
+import { storedRunQuery } from '../../../core/temporal/stored-run-query.ts';
 import type { FleetStatus } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
@@ -80,7 +82,7 @@ describe.for([
   ['its cluster', cluster, { member: 'n1' }],
 ] as const)('a member’s rollback that a person has requested of %s', ([, asked, more]) => {
   test.for([false, true])('stands until it is named (Temporal is lost: %s)', async (isLost) => {
-    const { fleet, situation, bobResumes, bobFollows } = await twoOperators();
+    const { fleet, situation, bobResumes, bobFollows, status } = await twoOperators();
     await fleet.waits(run, 'finalize');
     await fleet.request(asked, 'rollback', { ...ann, ...more });
     await fleet.after('c1/n1 probe-back');
@@ -95,6 +97,8 @@ describe.for([
     expect(fleet.did('stop')).toHaveLength(3);
     for (const name of [run, cluster])
       expect((await situation(name)).decided).toMatchObject([{ ...ann, subject: member }]);
+    expect(status().waiting?.reason).toMatch(/^c1: n1: ann rolled it back/);
+    expect(status().clusters[0]?.attention?.next).toBe('quorumshift cluster status c1');
 
     const { next } = await situation();
     expect(next).toMatchObject({ subject: cluster, approval: 'a person has rolled that back' });
@@ -104,6 +108,21 @@ describe.for([
     expect(await bobFollows()).toMatchObject({ undone: [ann] });
     expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2', 'c1/n3', 'c1/n1']);
   });
+});
+
+test('a store that was restored gets a member’s rollback again from the workflows', async () => {
+  const { fleet, situation, bobFollows } = await twoOperators();
+  await fleet.waits(run, 'finalize');
+  await fleet.request(member, 'rollback', ann);
+  await fleet.after('c1/n1 probe-back');
+  await fleet.pass(minuteMs);
+  fleet.control.decisions.clear();
+  const write = fleet.server.runOf(cluster)?.query(storedRunQuery) as RunWrite;
+  await fleet.during(keepRun(fleet.control.store, write));
+  fleet.server.loseAll();
+  await bobFollows();
+  expect(fleet.did('stop')).toHaveLength(3);
+  expect((await situation()).decided).toMatchObject([{ ...ann, subject: member }]);
 });
 
 test('a cluster whose members were all rolled back one by one survives a plain resume', async () => {
