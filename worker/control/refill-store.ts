@@ -1,9 +1,9 @@
 /**
  * Refills a restored control store from Temporal (OPS-16). A workflow writes to the store only when
- * its run changes, and a closed workflow never does, so a restore would lose the decisions since the
- * backup for good. The store worker therefore queries every workflow that was open after the backup,
- * and repeats its last write. That is safe at any time: decisions merge by union, and a run's row
- * keeps its highest version. An audit line records that every workflow has answered.
+ * its run changes, and a closed workflow never does, so a restore would lose the later decisions
+ * for good. The store worker therefore queries every workflow that was open after the backup, and
+ * repeats its last write. That is safe at any time: decisions merge by union, and a run's row keeps
+ * its highest version. An audit line records that every workflow has answered.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -66,8 +66,8 @@ export class StoreRefill {
   }
 
   /**
-   * The same activities, but a new workflow reads its run only after a round. Its request shows that
-   * a control worker runs, so only a broken workflow leaves a query of that round unanswered.
+   * The same activities, but a new workflow reads its run only after a round. Its request shows
+   * that a control worker runs, so only a broken workflow leaves a query of that round unanswered.
    */
   guarding<Activities extends Pick<StoreActivities, 'recallRun'>>(given: Activities): Activities {
     const recallRun: StoreActivities['recallRun'] = async (request) => {

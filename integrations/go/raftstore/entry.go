@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log entry is kept as a canonical DATA entry (docs/internals/image-format.md) whose payload is, big-endian
-// (docs/integrate/go-integration.md):
+// A log entry is kept as a canonical DATA entry (docs/internals/image-format.md) whose payload is, big-endian:
 //
 //	 0  u8   version of this form, 1
 //	 1  u8   native LogType

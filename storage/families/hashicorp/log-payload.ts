@@ -1,6 +1,6 @@
 /**
- * hashicorp/raft's log entry in canonical form, as the Go client writes it
- * (docs/integrate/go-integration.md). The payload of a DATA entry is, big-endian:
+ * hashicorp/raft's log entry in canonical form, as the Go client writes it. The payload of a DATA
+ * entry is, big-endian:
  *
  *      0  u8   version, 1
  *      1  u8   LogType
