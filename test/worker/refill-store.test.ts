@@ -9,7 +9,7 @@ import { withStore } from '../control/open-store.ts';
 const run = { subject: 'cluster/kv', id: 'r1' };
 const back = decisionOf('rolled-back', 'replica/kv/n2', { operationId: 'o1', by: 'ann' });
 
-/** A Temporal with a cluster's workflow that knows a rollback, and a member's that stores nothing. */
+/** A Temporal in which a cluster knows a rollback, and a member stores nothing. */
 function temporal() {
   const world = { asked: [] as string[], sinceMs: [] as number[], silent: '', isDown: false };
   const source: RefillSource = {
