@@ -74,7 +74,7 @@ test.skipIf(missing('temporal'))(
       /a +healthy .* rocksdb .* succeeded/,
     );
     const freedBytes = (await fleet.client.status('f')).status?.effect?.freedBytes ?? 0;
-    expect(await store.health.scheduledRuns('f')).toMatchObject([
+    expect(await store.health.scheduledRuns('leap')).toMatchObject([
       { outcomes: [{ outcome: 'finalized', clusters: 1 }], freedBytes },
     ]);
 
@@ -181,7 +181,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     const store = await openControlStore(fleet);
     onTestFinished(() => store.close());
     const { freedBytes } = (await fleet.client.status('f')).status?.effect ?? {};
-    expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes }]);
+    expect(await store.health.scheduledRuns('s')).toMatchObject([{ freedBytes }]);
   },
 );
 
