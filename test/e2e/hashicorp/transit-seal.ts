@@ -66,11 +66,17 @@ export class TransitSeal {
   async start(): Promise<void> {
     const env = { PATH: pathWith('vault'), HOME: this.#dir, DBUS_SESSION_BUS_ADDRESS: 'disabled:' };
     const args = ['server', `-config=${join(this.#dir, 'c.json')}`];
-    this.#server = spawn(process.env[toolchains.vault] ?? '', args, { env, stdio: 'ignore' });
+    const server = spawn(process.env[toolchains.vault] ?? '', args, { env });
+    this.#server = server;
+    let output = '';
+    for (const stream of [server.stdout, server.stderr])
+      stream.setEncoding('utf8').on('data', (text: string) => (output += text));
     const url = new URL(`${this.address}/v1/sys/seal-status`);
-    await eventually('the seal listens', () =>
-      callMember({ method: 'GET', url, timeoutMs: 10_000 }).catch(() => null),
-    );
+    await eventually('the seal listens', () => {
+      if ((server.exitCode ?? server.signalCode) !== null)
+        throw new Error(`the seal's Vault has exited: ${output}`);
+      return callMember({ method: 'GET', url, timeoutMs: 10_000 }).catch(() => null);
+    });
   }
 
   async unseal(): Promise<void> {
