@@ -16,7 +16,7 @@ import { resumeCommand } from '../../core/situation/commands.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { isOlder } from '../../core/text/versions.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
-import { recentPollers } from './recent-pollers.ts';
+import { knownPollers } from './recent-pollers.ts';
 
 const { TimeoutType, WorkflowTaskFailedCause } = proto.temporal.api.enums.v1;
 
@@ -87,7 +87,7 @@ export async function failingTask(
   const { attempt, sinceMs } = await attemptsOf(client, run);
   const ofQuery = unanswered && mismatch.test(unanswered.reason) ? unanswered.reason : null;
   if (attempt < failedAttempt && ofQuery === null) return null;
-  const workers = await recentPollers(client, { name: taskQueue, kind: 'workflow' });
+  const workers = await knownPollers(client, { name: taskQueue, kind: 'workflow' });
   if (workers.length === 0) return null;
   const { failure, release, hasEnded } = await readTasks(client, run);
   if (hasEnded) return null;

@@ -74,7 +74,7 @@ export function hasStore(client: Client): Promise<boolean> {
 
 /** Whether every control worker was started with `--no-store`. Silence never means that. */
 export async function isStoreless(client: Client): Promise<boolean> {
-  const workers = await recentPollers(client, { name: controlTaskQueue, kind: 'workflow' });
+  const workers = await knownPollers(client, { name: controlTaskQueue, kind: 'workflow' });
   const isDeclared = workers.length > 0 && workers.every((one) => one.includes(storelessMark));
   return isDeclared && !(await hasStore(client));
 }
@@ -84,10 +84,15 @@ export function hasControlWorker(client: Client): Promise<boolean> {
 }
 
 async function isPolled(client: Client, queue: PolledQueue): Promise<boolean> {
+  return (await knownPollers(client, queue)).length > 0;
+}
+
+/** The recent pollers, or none if the server does not permit or implement that question. */
+export async function knownPollers(client: Client, queue: PolledQueue): Promise<string[]> {
   try {
-    return (await recentPollers(client, queue)).length > 0;
+    return await recentPollers(client, queue);
   } catch (error) {
-    if (isUnavailableCall(error)) return false;
+    if (isUnavailableCall(error)) return [];
     throw error;
   }
 }
