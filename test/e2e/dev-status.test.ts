@@ -67,10 +67,10 @@ test.skipIf(missing('temporal'))(
 
     const env = { QUORUMSHIFT_API: dev.api, QUORUMSHIFT_API_TOKEN: secret };
     await writeFile(file, JSON.stringify(declared));
-    await runCli(['inventory', 'put', file], { env });
-    expect(await stored()).not.toContain(target);
-    await runCli(['inventory', 'update'], { env });
+    // The outdated file does not undo the migration.
+    expect((await runCli(['inventory', 'put', file], { env })).code).toBe(0);
     expect(await stored()).toContain(target);
+    expect((await runCli(['inventory', 'update'], { env })).code).toBe(0);
     await runCli(['inventory', 'update', file], { env });
     expect(await readFile(file, 'utf8')).toContain(target);
     await dev.end('SIGTERM');
