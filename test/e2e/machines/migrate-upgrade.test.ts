@@ -90,7 +90,8 @@ async function installedSite(release: string) {
   onTestFinished(() => rm(archives, { recursive: true }));
   await releaseArchive(join(archives, 'earlier'), join(await earlierRelease(release), '../..'));
   await releaseArchive(join(archives, 'new'));
-  const shared = { ...controlPrograms(), '/srv/archives': archives };
+  const previous = join(await earlierRelease('d4cdd9c'), '../..');
+  const shared = { ...controlPrograms(), '/srv/archives': archives, '/srv/0.16.0': previous };
   const consul = await InstalledCluster.start('consul', { size: 1, others: ['control'], shared });
   const { network } = consul;
   onTestFinished(() => network.close());
@@ -141,7 +142,10 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
 
     await upgrade();
     await shell.run('quorumshift token create later --role view');
-    for (const step of ['test -d', 'quorumshift restore', 'token confirm']) await follow(step);
+    await follow('test -d');
+    // The changelog adds this step for a return to an older release than the previous one.
+    await shell.run('node /srv/0.16.0/bin/quorumshift.mjs downgrade');
+    for (const step of ['quorumshift restore', 'token confirm']) await follow(step);
     await untilApiServes();
     expect(await shell.run('quorumshift --version')).toBe('0.8.0');
     expect(await shell.run('quorumshift token list')).not.toContain('later');
