@@ -72,6 +72,24 @@ describe('the refill of a restored store [OPS-16]', () => {
       expect(world.asked.filter((id) => id !== run.subject)).toHaveLength(1);
     }));
 
+  test('a workflow whose run the store has refused is asked again', () =>
+    withStore(async (store) => {
+      const world = temporal();
+      const versions = [NaN, 7];
+      const lastWrite = async () => ({
+        ...run,
+        version: versions.shift() ?? 7,
+        run: null,
+        decisions: [],
+      });
+      const openSince = async (ms: number) => (await world.source.openSince(ms)).slice(0, 1);
+      const refill = new StoreRefill(store, { openSince, lastWrite });
+      await restore(store);
+      expect(await refill.round()).toHaveLength(1);
+      expect(await refill.round()).toEqual([]);
+      expect((await recallRun(store, run)).version).toBe(7);
+    }));
+
   test('a new workflow reads its run only after a round, and a hold check does not wait', () =>
     withStore(async (store) => {
       const world = temporal();
