@@ -2,7 +2,13 @@
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
  * to `resume`, the API's check of the role and the notifications all use this situation. Pure.
  */
-import { isHold, type Authored, type Decision, type StandingKind } from '../decisions/decision.ts';
+import {
+  idsOf,
+  isHold,
+  type Authored,
+  type Decision,
+  type StandingKind,
+} from '../decisions/decision.ts';
 import { isAbove, merged, standingFor } from '../decisions/ledger.ts';
 import type { MachineNotes } from '../migration/machine-notes.ts';
 import { answered, type Account, type Cause, type RunAnswers } from './answers.ts';
@@ -85,10 +91,7 @@ export function situationOf({ subject, runs }: Answers): Situation {
     unchecked: withParts.filter(isUnchecked).map(nameOf),
     ...(unseen.length > 0 && { unseen }),
     store: fromTop.map(doubtOfStore).find((doubt) => doubt !== null) ?? null,
-    holds: [
-      ...fromTop.flatMap(({ abandon }) => abandon ?? []),
-      ...fromTop.flatMap(({ holds }) => holds),
-    ],
+    holds: [...fromTop.flatMap(({ abandon }) => abandon ?? []), ...holdsAround(run)],
     ...(decided.length > 0 && { decided }),
     ...(machines.length > 0 && { machines }),
     automatic: withParts.flatMap(automaticOf),
@@ -113,6 +116,17 @@ export function ownSituation([own = { subject: '' }, ...parts]: readonly Account
   const { subject } = own;
   const reported = parts.map((one) => ({ subject: one.subject, reported: one }));
   return situationOf({ subject, runs: [{ subject, own }, ...reported] });
+}
+
+/**
+ * The holds of a run, its parents and its parts. The parts of an abandoned rollout keep its holds
+ * as their own, but the rollout's resume lifts those too, so they are listed once.
+ */
+function holdsAround(run: Run): StandingHold[] {
+  const above = [...run.parents, run].flatMap(({ holds }) => holds);
+  const ofParts = run.parts.flatMap(({ holds }) => holds);
+  const listed = new Set(idsOf(run.holds));
+  return [...above, ...ofParts.filter(({ id }) => !listed.has(id))];
 }
 
 function decidedOf(subject: string, runs: readonly Run[]): Decided[] {

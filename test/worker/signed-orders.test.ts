@@ -211,6 +211,21 @@ describe('a single migration [OPS-8]', () => {
     expect(await m.send('decideRollback')).toMatchObject({ rollingBack: true });
   });
 
+  test.each(['auto', 'manual'] as const)(
+    'after the soak, an agent finalizes without an order only under an automatic policy (%s)',
+    async (finalize) => {
+      const m = await machine();
+      await m.start(m.input({ approval: 'none', finalize, soakSeconds: 3_600 }));
+      await m.runTo('soak');
+      m.clock.ms += 30 * minuteMs;
+      await expect(m.send('finalize')).rejects.toMatchObject(refused('"finalize"'));
+      m.clock.ms += 30 * minuteMs;
+      const sent = m.send('finalize');
+      if (finalize === 'auto') expect(await sent).toMatchObject({ phase: 'ended' });
+      else await expect(sent).rejects.toMatchObject(refused('"finalize"'));
+    },
+  );
+
   test('a migration with a soak gate may roll back without an order, unless probeFailures is null', async () => {
     for (const probeFailures of [3, null]) {
       const m = await machine();

@@ -93,7 +93,8 @@ export function serveUpdates<State extends Requestable, Requests>(
       takeSigned(state, given);
       const before = name === 'resume' && accounts && { accounts: accounts() };
       accept({ name, given: { ...given, atMs: Date.now() } });
-      return { fresh: true, paused: isPaused() && name !== 'resume', ...before };
+      const passesPause = name === 'resume' || name === 'abandon';
+      return { fresh: true, paused: isPaused() && !passesPause, ...before };
     };
     const answer = (given: Given): Accepted | Promise<Accepted> => {
       const known = state.decisions;

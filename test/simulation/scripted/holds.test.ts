@@ -193,6 +193,27 @@ test.for([cluster, member])(
   },
 );
 
+test.for([run, cluster])(
+  'an abandon of the paused %s takes effect at once, and the status lists the pause once',
+  async (name) => {
+    const { fleet, situation, send, followTwice } = await withNodeDown();
+    await fleet.after('c1/n2 probe');
+    await fleet.request(name, 'pause', pause);
+    await fleet.pass(minuteMs);
+    expect(await fleet.request(name, 'abandon')).toMatchObject({ paused: false });
+    await fleet.pass(minuteMs);
+    const { holds, next } = await situation(name);
+    expect(holds.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual([
+      `abandoned ${name}`,
+      `paused ${name}`,
+    ]);
+    expect(await send(name, { ...next })).toMatchObject({ holds: [{ subject: name }] });
+    await fleet.pass(minuteMs);
+    await followTwice(name);
+    expect(await fleet.ends(run)).toBe('finalized');
+  },
+);
+
 test.for(['a cluster was terminated twice', 'a member was abandoned'])(
   'if %s, the printed command continues only that part of the fleet',
   async (what) => {

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import { answering } from './agent-answers.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
@@ -75,6 +76,22 @@ describe('a single migration whose workflow was lost [OPS-16]', () => {
     await fleet.waits(fleet.migrate('c1/n1'), 'paused');
     expect(holdIdsOf(fleet, member)).toEqual(ids);
     expect(fleet.status(member)).toMatchObject({ bytesPerSecond: 5_000 });
+  });
+
+  test('a resumed migration keeps a standing override that never reached its agent', async () => {
+    const fleet = await openFleet();
+    const policy = { approval: 'manual' } as const;
+    await fleet.waits(fleet.migrate('c1/n1', policy), 'approval');
+    fleet.break('agent m1');
+    await fleet.request(member, 'allow', { allow: ['low-space'] });
+    fleet.server.loseAll();
+    fleet.repair();
+    const probes = answering(fleet, 'probe');
+    await fleet.waits(fleet.migrate('c1/n1', policy), 'approval');
+    const { proof } = (fleet.status(member) as MigrationStatus).view ?? {};
+    await fleet.request(member, 'approveCutover', { ...proof });
+    await fleet.waits(member, 'soak');
+    expect(probes).toMatchObject([{ site: { allow: ['low-space'] } }]);
   });
 
   test('a resumed migration does not repeat a rollback that was cancelled', async () => {
