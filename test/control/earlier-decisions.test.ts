@@ -125,10 +125,13 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await append('b', { ...back, subject: 'replica/failed/n2' });
       const skip = { action: 'skip', subject: 'fleet/stopped', reason: 'later' };
       await append('fleet/stopped/stopped/skip/c', skip);
+      await append('fleet/stopped/earlier/skip/d', { ...skip, reason: 'other' });
       const texts = async (subject: string): Promise<string[]> =>
         (await decisionsOf(store, subject)).map((text) => text.slice(9));
       expect(await texts('cluster/undone')).toEqual(['ann rolled replica/undone/n2 back: a doubt']);
       expect(await texts('cluster/failed')).toEqual([]);
       expect(await texts('fleet/stopped')).toContain('ann skipped cluster/later');
+      // An earlier rollout of the same fleet has skipped this cluster.
+      expect(await texts('fleet/stopped')).not.toContain('ann skipped cluster/other');
     }));
 });

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { type Hold } from '../../core/decisions/decision.ts';
 import { grant, GroupState, takeDeparture } from '../../workflows/group/next-action.ts';
 import { requireNamed } from '../../workflows/shared/decisions.ts';
+import { repeatUpdates } from '../../workflows/shared/inbox.ts';
 import { restoreSigned, type Carrying } from '../../workflows/shared/signed-orders.ts';
 import { nowMs, request } from './situations.ts';
 import { decisionBy } from './standing.ts';
@@ -36,4 +37,19 @@ test('a group’s lock remembers exactly the holders that have left the group [I
   takeDeparture(state, 'replica/kv/n3');
   takeDeparture(state, 'replica/kv/n1');
   expect(state.departed).toEqual(['n1/1', 'n3/1']);
+});
+
+test('a new workflow accepts an update from its inbox only if the operation is new [OPS-24]', () => {
+  const inbox = ['seen', 'new'].map((operationId) => ({
+    kind: 'update' as const,
+    name: 'pause',
+    given: { operationId, by: 'ann' },
+  }));
+  const accepted: unknown[] = [];
+  const accept = ({ given }: { readonly given: unknown }): void => void accepted.push(given);
+  repeatUpdates<{ pause: object }>(
+    { inbox, decisions: [], operationIds: ['seen'], news: 0 },
+    { accept, apply: accept },
+  );
+  expect(accepted).toMatchObject([{ operationId: 'new' }]);
 });

@@ -119,3 +119,17 @@ test.each([
   });
   expect(fleetStatus(state, nowMs).waiting?.reason).toBe(reason);
 });
+
+test.each([
+  [false, undefined],
+  [true, 'failed'],
+])(
+  'in a fleet’s rollback, a failed cluster needs attention only once it has had its turn (%s)',
+  (rollingBack, kind) => {
+    const state = fleet({}, (one) => {
+      stand(one, 'rolled-back');
+      for (const member of begin(one, 'failed')) member.rollingBack = rollingBack;
+    });
+    expect(fleetStatus(state, nowMs).clusters[0]?.attention?.kind).toBe(kind);
+  },
+);

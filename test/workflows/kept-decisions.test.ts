@@ -1,15 +1,17 @@
 /** Operators' decisions hold, and quorum is kept, when several events coincide. */
 import { describe, expect, test } from 'vitest';
 
+import { standingFor } from '../../core/decisions/ledger.ts';
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import { takeDecisions } from '../../workflows/cluster/decisions.ts';
+import { noteSkip, takeDecisions } from '../../workflows/cluster/decisions.ts';
 import { runHolds } from '../../workflows/shared/decisions.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
+import { restoreFailures } from '../../workflows/cluster/stored-members.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction as nextOfFleet } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
@@ -27,6 +29,7 @@ import { cancelReplica, replicaRequests } from '../../workflows/replica/requests
 import { afterOwn } from '../../workflows/replica/results.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { applyRequest } from '../../workflows/shared/requests.ts';
+import { fleetId, inFleet, memberOf } from './cluster-states.ts';
 import {
   cluster,
   edit,
@@ -125,6 +128,32 @@ describe('a cluster', () => {
     rollBack(state, null, asked);
     expect(memberNamed(state, 'n2')?.stage).toBe('skipped');
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'roll-back', member: 'n3' });
+  });
+
+  test('skipping a member ends a person’s rollback of that member, but not its pause', () => {
+    const state = cluster();
+    const member = memberOf(state, 'n2');
+    const own = (['paused', 'rolled-back'] as const).map((kind) =>
+      decisionBy(kind, 'replica/kv/n2'),
+    );
+    takeDecisions(state, own);
+    noteSkip(state, member, { ...asked, operationId: 'o1' });
+    const kinds = standingFor(state.decisions, 'replica/kv/n2').map(({ kind }) => kind);
+    expect(kinds.toSorted()).toEqual(['paused', 'skipped']);
+  });
+
+  test('a stored failure does not apply to a member that has reached its soak since', () => {
+    const state = cluster({}, (beforeCheck) => begun(beforeCheck, 'n3', { phase: 'soak' }));
+    edit(state.takeover).failures = { failed: { n2: 'a hook', n3: 'a hook' } };
+    restoreFailures(state);
+    expect(['n2', 'n3'].map((name) => memberOf(state, name).stage)).toEqual(['failed', 'soaking']);
+  });
+
+  test('a cluster that learns of its fleet’s rollback begins no member before its turn', () => {
+    const state = cluster({}, inFleet);
+    expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'begin' });
+    takeDecisions(state, [decisionBy('rolled-back', fleetId)]);
+    expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'wait' });
   });
 
   test('a cluster ends as rolled back even if an operator had to resume one member’s rollback', () => {

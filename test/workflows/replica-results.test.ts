@@ -239,6 +239,24 @@ describe('a request', () => {
     expect(nextAction(state, nowMs)).toMatchObject(action);
     expect(replicaStatus(state).requested).toBe(requested);
   });
+
+  test.for([
+    ['before its cutover rolls back', {}, true],
+    [
+      'in its soak asks an operator',
+      { soak: { startedMs: 0, watchedMs: 0, unwatchedMs: 0 } },
+      false,
+    ],
+  ] as const)(
+    'a resumed migration that has not read its record yet and is cancelled %s',
+    ([, progress, rollsBack]) => {
+      const state = at(null);
+      state.earlier = { record: { generation: 1, lease: 1, step: 3 }, ...progress };
+      cancelReplica(state);
+      const rollback = rollsBack ? { by: 'cancel' } : null;
+      expect(state.decided).toMatchObject({ abandon: null, rollback, cancelled: !rollsBack });
+    },
+  );
 });
 
 describe('the check of the group [AVAIL-2]', () => {

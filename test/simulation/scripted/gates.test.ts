@@ -350,6 +350,19 @@ describe('a person’s pass of a gate [ROLL-10]', () => {
 });
 
 describe('a single migration [ROLL-10]', () => {
+  test('a finalize that is requested early in the soak names the gate that delays it', async () => {
+    const { fleet, says, migrate } = await open();
+    says['b'] = 'fail';
+    migrate({ beforeFinalize: ['b'] }, { soakSeconds: 86_400 });
+    await fleet.waits(member, 'soak');
+    await fleet.request(member, 'complete');
+    await fleet.pass(longMs);
+    expect(fleet.status(member)?.waiting).toMatchObject({ kind: 'gate' });
+    says['b'] = 'pass';
+    await fleet.pass(longMs);
+    expect(fleet.did('finalize')).toEqual(['c1/n1']);
+  });
+
   test('a single migration waits for its gates before the stop, without holding the group’s lock, and again before finalize', async () => {
     const { fleet, says, migrate } = await open();
     Object.assign(says, { a: 'fail', b: 'unknown' });
