@@ -14,6 +14,7 @@ interface Options {
   readonly seeds?: number;
   readonly minutes?: number;
   readonly replay?: readonly string[];
+  readonly also?: readonly string[];
   readonly keep?: string;
   readonly failures: number;
 }
@@ -33,6 +34,7 @@ export async function simulate(): Promise<number> {
     .option('--failures <n>', 'stop after so many failed runs', count, 1)
     .option('--keep <file>', 'write the shrunk plan of a failed run to this file')
     .option('--replay <file...>', 'run saved plans')
+    .option('--also <file...>', 'count what these saved plans reach together with the seeds')
     .parse()
     .opts<Options>();
   if (options.replay !== undefined) return replay(options.replay);
@@ -60,17 +62,21 @@ async function search(scenario: AnyScenario, options: Options): Promise<number> 
   const { seed: first = randomInt(2 ** 31), minutes = Infinity } = options;
   const { seeds = minutes === Infinity ? 1000 : Infinity } = options;
   const reached = new Map(scenario.reachable.map((name) => [name, 0]));
+  const tally = (world: World): void => {
+    for (const name of world.reached) reached.set(name, (reached.get(name) ?? 0) + 1);
+  };
   const [began, cpuBefore] = [process.uptime(), process.cpuUsage()];
   let [runs, failed] = [0, 0];
   while (runs < seeds && process.uptime() - began < minutes * 60 && failed < options.failures) {
     const seed = first + runs;
     const world = await runPlan(scenario, scenario.planOf(seed));
     runs += 1;
-    for (const name of world.reached) reached.set(name, (reached.get(name) ?? 0) + 1);
+    tally(world);
     if (world.violation === null) continue;
     failed += 1;
     await report(scenario, { ...options, seed }, world);
   }
+  for (const file of options.also ?? []) tally(await runKept(file));
   const { user, system } = process.cpuUsage(cpuBefore);
   console.log('runs that reached each:');
   for (const [name, n] of [...reached].toSorted(([a], [b]) => (a < b ? -1 : 1))) {

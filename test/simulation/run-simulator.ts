@@ -17,10 +17,18 @@ export function runSimulator(...args: readonly string[]): Promise<Simulated> {
   });
 }
 
+interface Runs {
+  readonly first: number;
+  readonly count: number;
+  /** The names of saved plans, for situations that too few seeds reach. */
+  readonly also?: readonly string[] | undefined;
+}
+
 /** Runs so many seeds. Returns the failures, and the situations that no run has reached. */
-export async function search(scenario: string, seeds: { first: number; count: number }) {
-  const range = ['--seed', String(seeds.first), '--seeds', String(seeds.count)];
-  const { code, output } = await runSimulator('--scenario', scenario, ...range);
+export async function search(scenario: string, { first, count, also = [] }: Runs) {
+  const range = ['--seed', String(first), '--seeds', String(count)];
+  const plans = also.flatMap((name) => ['--also', `test/simulation/kept/${name}.json`]);
+  const { code, output } = await runSimulator('--scenario', scenario, ...range, ...plans);
   const [failures, counts = ''] = output.split('runs that reached each');
   return { code, failures, unreached: counts.match(/^ +0 .*/gm) ?? [] };
 }
