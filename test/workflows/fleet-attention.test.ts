@@ -133,3 +133,12 @@ test.each([
     expect(fleetStatus(state, nowMs).clusters[0]?.attention?.kind).toBe(kind);
   },
 );
+
+test('a fleet that has rolled its first wave back still shows that wave', () => {
+  const state = fleet({ waves: [{ clusters: 1 }, { clusters: '100%' }] }, (one) => {
+    begin(one, 'ended');
+    edit(one.waves).reached = 0;
+    stand(one, 'rolled-back');
+  });
+  expect(fleetStatus(state, nowMs).wave).toBe(0);
+});

@@ -11,6 +11,7 @@ import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
+import { stoppedRemedy } from '../../workflows/cluster/status.ts';
 import { restoreFailures } from '../../workflows/cluster/stored-members.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction as nextOfFleet } from '../../workflows/fleet/next-action.ts';
@@ -154,6 +155,15 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'begin' });
     takeDecisions(state, [decisionBy('rolled-back', fleetId)]);
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'wait' });
+  });
+
+  test('a stopped cluster advises undoing a person’s rollback only if no failed member can be retried', () => {
+    const state = cluster();
+    takeDecisions(state, [decisionBy('rolled-back', 'replica/kv/n2')]);
+    Object.assign(memberOf(state, 'n2'), { stage: 'rolled-back' });
+    expect(stoppedRemedy(state)).toMatch(/^migrate it again with .* --lift /);
+    Object.assign(memberOf(state, 'n3'), { stage: 'failed' });
+    expect(stoppedRemedy(state)).toMatch(/^resume to try again/);
   });
 
   test('a cluster ends as rolled back even if an operator had to resume one member’s rollback', () => {
