@@ -182,7 +182,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
 
     const migrate = async (words: string, most: number): Promise<string> => {
       const command = startMigrate(cluster, `consul --ssh admin@consul-1 --yes ${words}`);
-      await command.until('web page: ');
+      await command.until('quorum: ');
+      // A finalize serves no web page, so only the command itself reads the status.
       const [, url, token] = /web page: (\S+)\/#token=(\S+)/.exec(command.said.text) ?? [];
       const [run = ''] = readdirSync(join(operator.directory, 'state'));
       const directory = join(operator.directory, 'state', run);
@@ -207,7 +208,12 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
         (signal) => one.attempt(`systemctl kill --kill-whom=main -s ${signal} quorumshift-migrate`),
       ]);
       const victims = [control, control, temporal, temporal, ...agents];
-      await starving(asking(), { random, victims, most, freezes });
+      await starving<unknown>(url === undefined ? command.ended : asking(), {
+        random,
+        victims,
+        most,
+        freezes,
+      });
       expect(`${command.said.out}${command.said.text}`).not.toMatch(
         /"stack"|replacing the workflow/,
       );

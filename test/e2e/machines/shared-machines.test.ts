@@ -165,6 +165,8 @@ describe.skipIf(lacks)('shared machines', { timeout: timeLimits.exhaustive }, ()
     const { operator } = cluster.network;
     await jump.run('ufw disable || true');
     await fifth.run('rm -f /etc/consul.d/socket.hcl');
+    // A hook that stops this unit would also end the program that an earlier test has put in it.
+    await third.write('/usr/local/bin/run', 'exec consul agent -config-dir=/etc/consul.d\n');
     for (const server of cluster.servers) {
       await server.write(
         '/etc/consul.d/local.hcl',
