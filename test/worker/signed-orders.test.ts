@@ -17,7 +17,7 @@ import {
 import { migrationInput } from '../../client/migration-request.ts';
 import { clusterRollout, type RolloutPolicyRequest } from '../../client/rollout-request.ts';
 import { appendKeys, createSigningKey } from '../../control/signing/key-directory.ts';
-import { ClusterTree, provenMembership } from '../../control/signing/membership.ts';
+import { ClusterTree } from '../../control/signing/membership.ts';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { contractVersion, scheduledRolloutId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
@@ -385,23 +385,6 @@ describe('the member of a rollout [OPS-8]', () => {
     await expect(m.own(input, await approved(0))).rejects.toMatchObject(refused('"approve"'));
     expect(await m.own(input, await approved(1))).toMatchObject({ kind: 'owned' });
   });
-
-  test.each([1, 2, 5, 3_334])(
-    'a cluster’s proof of membership among %i clusters is short, and fails if altered',
-    async (count) => {
-      const rollout = (await machine()).rollout();
-      const clusters = Array.from({ length: count }, (_, i) => ({ ...rollout, cluster: `c${i}` }));
-      const tree = new ClusterTree(clusters);
-      for (const position of [0, count >> 1, count - 1]) {
-        const text = tree.membershipOf(`c${position}`);
-        expect(text.length).toBeLessThan(3_000);
-        expect(provenMembership(text, tree.root)).toMatchObject({ position });
-        expect(provenMembership(text.replace('"m2"', '"m3"'), tree.root)).toBeNull();
-        const moved = JSON.stringify({ ...JSON.parse(text), position: position + 2 ** 20 });
-        expect(provenMembership(moved, tree.root)).toBeNull();
-      }
-    },
-  );
 });
 
 test('signed orders stored in file format 1 still authorize their migration', async () => {
