@@ -35,7 +35,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     await wrap(others[0], 'cat', "''");
     await others[1].write(
       '/opt/hang.cjs',
-      "if (process.argv[1].includes('session')) require('fs').readFileSync(0);",
+      "if (process.argv[1]?.includes('session')) require('fs').readFileSync(0);",
     );
     await others[1].run(
       'echo NODE_OPTIONS=--require=/opt/hang.cjs >/etc/hang; echo Defaults env_file=/etc/hang >/etc/sudoers.d/hang',
