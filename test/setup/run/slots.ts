@@ -17,9 +17,7 @@ export const slotCount = 7;
  */
 const weights: readonly (readonly [RegExp, number])[] = [
   // These need an idle machine, or keep a whole one busy.
-  [/^(control\/machines-down|e2e\/fleet\/fleet-simulation)/, slotCount],
-  // An emulated arm64 process misses the product's deadlines unless it has a core of its own.
-  [/^e2e\/machines\/migrate-platforms/, slotCount],
+  [/^(control\/machines-down|e2e\/(fleet\/fleet-simulation|machines\/migrate-plat))/, slotCount],
   [/^(e2e\/machines\/|e2e\/failures\/starved|e2e\/cluster\/five-nodes|integrations\/braft\/)/, 3],
   // Clusters and fleets, with an agent for each machine.
   [/^e2e\/(cluster|fleet|hashicorp|signing|demo|failures\/kill|replica\/adopt)/, 2],
