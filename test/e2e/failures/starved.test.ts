@@ -182,7 +182,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
 
     const migrate = async (words: string, most: number): Promise<string> => {
       const command = startMigrate(cluster, `consul --ssh admin@consul-1 --yes ${words}`);
-      await command.until('quorum: ');
+      await command.until(words === '--finalize' ? 'quorum: ' : 'web page: ');
       // A finalize serves no web page, so only the command itself reads the status.
       const [, url, token] = /web page: (\S+)\/#token=(\S+)/.exec(command.said.text) ?? [];
       const [run = ''] = readdirSync(join(operator.directory, 'state'));
@@ -208,7 +208,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
         (signal) => one.attempt(`systemctl kill --kill-whom=main -s ${signal} quorumshift-migrate`),
       ]);
       const victims = [control, control, temporal, temporal, ...agents];
-      await starving<unknown>(url === undefined ? command.ended : asking(), {
+      await starving<unknown>(words === '--finalize' ? command.ended : asking(), {
         random,
         victims,
         most,
