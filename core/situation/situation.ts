@@ -124,9 +124,12 @@ export function ownSituation([own = { subject: '' }, ...parts]: readonly Account
  */
 function holdsAround(run: Run): StandingHold[] {
   const above = [...run.parents, run].flatMap(({ holds }) => holds);
-  const ofParts = run.parts.flatMap(({ holds }) => holds);
-  const listed = new Set(idsOf(run.holds));
-  return [...above, ...ofParts.filter(({ id }) => !listed.has(id))];
+  const ofParts = run.parts.flatMap((part) => {
+    const rollouts = part.parents.slice(run.parents.length);
+    const listed = idsOf(rollouts.flatMap(({ holds }) => holds));
+    return part.holds.filter(({ id }) => !listed.includes(id));
+  });
+  return [...above, ...ofParts];
 }
 
 function decidedOf(subject: string, runs: readonly Run[]): Decided[] {

@@ -207,6 +207,7 @@ test.for([run, cluster])(
       `abandoned ${name}`,
       `paused ${name}`,
     ]);
+    expect((await situation(run)).holds).toEqual(holds);
     expect(await send(name, { ...next })).toMatchObject({ holds: [{ subject: name }] });
     await fleet.pass(minuteMs);
     await followTwice(name);
