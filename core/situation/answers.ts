@@ -6,7 +6,7 @@ import {
   type Hold,
   type StandingKind,
 } from '../decisions/decision.ts';
-import type { Ledger } from '../decisions/ledger.ts';
+import { standingOf, type Ledger } from '../decisions/ledger.ts';
 import type { MachineNotes } from '../migration/machine-notes.ts';
 import type { RunState } from '../temporal/run-state.ts';
 
@@ -145,6 +145,7 @@ function isUnfinished(run: RunAnswers): boolean {
     // machine.
     const { migration } = answered(run.record) ?? {};
     if (migration !== undefined && migration !== 'unbegun') return migration !== 'ended';
+    if (isErasedInRollback(run)) return false;
     if (workflow !== null) return workflow.run !== 'failed' && !hasEnded;
     if (reported?.abandon !== undefined) return true;
     return migration === undefined && (reported !== undefined || stored?.endedMs === null);
@@ -155,6 +156,17 @@ function isUnfinished(run: RunAnswers): boolean {
   // If the store has a later start than Temporal, then Temporal was restored from a backup.
   const isLater = stored.endedMs === null && stored.startedMs > workflow.startedMs;
   return isLater && workflow.outcome !== 'finalized';
+}
+
+/**
+ * Whether the migration has ended because a revert of its machine left a person's rollback nothing
+ * to undo (CUT-20). Its outcome is `abandoned`, but nobody has abandoned it, and a resume would
+ * only end it again.
+ */
+function isErasedInRollback({ subject, workflow, record, stored, kept = [] }: RunAnswers): boolean {
+  const hasEnded = workflow?.run === 'completed' && answered(stored)?.endedMs != null;
+  const isErased = answered(record)?.migration === 'unbegun';
+  return hasEnded && isErased && standingOf(kept, 'rolled-back', subject) !== undefined;
 }
 
 /**

@@ -23,8 +23,20 @@ const pause = (by: string, subject = cluster): Hold =>
   decisionBy('paused', subject, { by, reason: '' });
 /** A release before 0.17.0 has passed a rollout's pause on under that rollout's name. */
 const passedOn = (by: string): Hold => holdOf({ kind: 'paused', by, reason: '' }, '');
+const erased: RunAnswers = {
+  subject: member,
+  workflow: { ...rolledBack, outcome: 'abandoned' },
+  record: { migration: 'unbegun' },
+  stored: { ...open, endedMs: 9 },
+  kept: [decisionBy('rolled-back', member, { by: 'eve', reason: '' })],
+};
 
 test.each<[RunAnswers, Cause | null]>([
+  [erased, null],
+  [{ ...erased, kept: [] }, 'abandoned'],
+  [{ ...erased, stored: open }, 'abandoned'],
+  [{ ...erased, record: 'silent' }, 'abandoned'],
+  [{ ...erased, workflow: terminated }, 'terminated'],
   [{ subject: member, workflow: { ...terminated, run: 'failed' } }, null],
   [
     {

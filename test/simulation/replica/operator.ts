@@ -21,7 +21,7 @@ import type { Model } from './model.ts';
 
 type Judge = Pick<Model, 'accept' | 'hasSoundCopy'>;
 
-const continuing = 'resume --allow reverted-machine';
+export const continuing = 'resume --allow reverted-machine';
 
 /** The update behind each action of a status, where its name differs. */
 const updates: Readonly<Record<string, string>> = {
@@ -47,6 +47,7 @@ export class Operator {
   adopt: (() => Promise<unknown>) | null = null;
   /** An adoption ends the migration as abandoned. */
   hasAdopted = false;
+  lastAction: string | null = null;
   onContinue: () => unknown = () => {};
   readonly #server: Server;
   readonly #world: World;
@@ -103,6 +104,7 @@ export class Operator {
     const by = { operationId: this.#server.newId(), by: 'operator', reason: 'simulated' };
     const given = { ...by, ...status.view?.proof, loss, allow, bytesPerSecond: null };
     this.#world.note('operator', action);
+    this.lastAction = action;
     this.#world.reached.add(`request ${action}`);
     if (action === 'abandon') this.#abandons.push(decisionOf('abandoned', this.workflowId, by).id);
     if (action === continuing) this.onContinue();

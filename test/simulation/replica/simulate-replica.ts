@@ -19,7 +19,7 @@ import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { Faults } from './faults.ts';
 import { directoriesOf, Model } from './model.ts';
-import { Operator } from './operator.ts';
+import { continuing, Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { checkOutcome, checkResult } from './true-status.ts';
 import { families } from '../machine/disks.ts';
@@ -190,9 +190,14 @@ class ReplicaSimulation implements MachineObserver {
     const sides = { node: this.#machine.node, directories: this.#directories };
     if (status !== undefined) checkOutcome(world, sides, status);
     operator.checkAdvice();
+    // A revert has left a rollback nothing to undo, so the operator has what was asked for.
+    const isBack = outcome === 'abandoned' && operator.lastAction === continuing;
+    if (isBack && status !== undefined)
+      checkOutcome(world, sides, { ...status, outcome: 'rolled-back' });
     this.#isOver =
       outcome === 'finalized' ||
       outcome === 'rolled-back' ||
+      isBack ||
       operator.hasGivenUp ||
       (outcome === 'abandoned' && operator.hasAdopted);
     if (this.#isOver || !this.#faults.isCalm) return;

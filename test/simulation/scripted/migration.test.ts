@@ -3,6 +3,8 @@ import { describe, expect, test } from 'vitest';
 
 import { minuteMs, openFleet } from './open-fleet.ts';
 
+const { Resuming } = await import('../rollout/resuming.ts');
+
 describe('the lock of a group [AVAIL-1]', () => {
   test('a migration that is abandoned midway keeps the group’s lock, even if its node serves', async () => {
     const fleet = await openFleet();
@@ -189,6 +191,22 @@ test('a migration whose machine has lost its record waits until an operator allo
   await fleet.request(run, 'allow', { allow: ['reverted-machine'] });
   expect(await fleet.ends(run)).toBe('finalized');
   expect(fleet.did('copy')).toHaveLength(2);
+});
+
+test('if a revert leaves a rollback nothing to undo, the migration ends, no resume is advised, and a new one can begin [CUT-20]', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1');
+  await fleet.waits(run, 'soak');
+  await fleet.during(fleet.agents.revert(fleet.node('c1/n1')));
+  await fleet.request(run, 'rollback');
+  await fleet.waits(run, 'failed');
+  const steps = [...fleet.steps];
+  await fleet.request(run, 'allow', { allow: ['reverted-machine'] });
+  expect(await fleet.ends(run)).toBe('abandoned');
+  expect(fleet.steps).toEqual(steps);
+  expect(await fleet.during(new Resuming(fleet.server, fleet.control).status(run))).toBeNull();
+  fleet.migrate('c1/n1', { finalize: 'auto' }, 'second');
+  expect(await fleet.ends(run)).toBe('finalized');
 });
 
 test('a rollout’s late order does not repeat a rollback that was cancelled', async () => {

@@ -125,7 +125,8 @@ export class ScriptedFleet implements AgentObserver {
     const decisions = liftOf(workflowId, this.lifts, { by: 'operator' });
     this.lifts = [];
     const args = [{ input, inputDigest: inputDigest(input), decisions, ...usual }];
-    void this.server.start({ type: 'migrateReplica', workflowId, args });
+    const memo = { migrationId: input.migrationId };
+    void this.server.start({ type: 'migrateReplica', workflowId, args, memo });
     return workflowId;
   }
 
