@@ -60,10 +60,11 @@ export async function planCluster(
   const isSigned = typeof scope.orderKey === 'string';
   // Run the checks in parallel, because each check waits ten seconds for a machine that does not
   // answer.
-  const [group, ...plans] = await Promise.all([
+  const [early, ...plans] = await Promise.all([
     checkGroup(rollout, { isSigned }),
     ...rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
   ]);
+  const group = missesBusyAgent(early, plans) ? await checkGroup(rollout, { isSigned }) : early;
   const members = await withGates(rollout, plans);
   const left = members.filter((plan) => !isLeftAlone(plan));
   const pending = left.map(({ member }) => member);
@@ -81,6 +82,15 @@ export async function planCluster(
   const { refusals, warning } = stopVerdict(group, { ...candidate, isRollback: false });
   if (warning !== null) warnings.push({ member: first, reason: warning });
   return { order, refusals, members, warnings, ...surveyed };
+}
+
+/**
+ * Whether the group's check lacks the answer of an agent that has answered its preflight. On a slow
+ * machine, the preflight can keep the agent busy for longer than that check waits.
+ */
+function missesBusyAgent({ members }: GroupCheck, plans: readonly MemberPlan[]): boolean {
+  const away = members.flatMap(({ member, isAway }) => (isAway ? member : []));
+  return plans.some(({ member, size }) => size !== null && away.includes(member));
 }
 
 /** Adds the findings about gates to the plan of the first member that would be migrated. */

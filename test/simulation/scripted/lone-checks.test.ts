@@ -37,6 +37,25 @@ describe('a plan', () => {
     return rollout.inside(() => planCluster({ ...input, members: input.members.slice(0, size) }));
   };
 
+  test('if an agent is too busy with its preflight to answer the group’s check, the plan asks again and refuses nothing', async () => {
+    const rollout = openRollout();
+    const { readMember } = rollout.answers;
+    rollout.answers['readMember'] = (request, host) =>
+      host === 'n3' && rollout.requestsOf('readMember').length <= names.length
+        ? new Promise(() => {})
+        : readMember?.(request, host);
+    expect((await plan(rollout, {})).refusals).toEqual([]);
+    expect(rollout.requestsOf('readMember')).toHaveLength(2 * names.length);
+  });
+
+  test('if a machine is down, the plan refuses without waiting for it a second time', async () => {
+    const rollout = openRollout();
+    rollout.silent.add('n3');
+    const { refusals } = await plan(rollout, {});
+    expect(JSON.stringify(refusals)).toContain('the agent of machine n3 does not answer');
+    expect(rollout.requestsOf('readMember')).toHaveLength(names.length - 1);
+  });
+
   test.each([[['n3']], [[]]])(
     'a compaction’s plan orders only the members with enough space to reclaim: %j',
     async (worth) => {
