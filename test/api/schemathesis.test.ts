@@ -64,7 +64,7 @@ test.skipIf(missing('temporal') || missing('schemathesis'))(
       await rm(directory, { recursive: true, force: true });
     }
   },
-  timeLimits.journey,
+  isExhaustive ? timeLimits.exhaustive : timeLimits.journey,
 );
 
 /**

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 
 import { describe, expect, test } from 'vitest';
@@ -129,6 +130,8 @@ describe('a pair through random mutations and crashes', () => {
     `${lives} lives from seed ${firstSeed}: after each crash both sides are equal, all that was acknowledged is there, and nothing but what was in flight besides [I1] [I2] [I4] [I19] [DUAL-4] [DUAL-5] [DUAL-6]`,
     async () => {
       for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
+        // A life does no real I/O, and a process whose timers never run is killed as hung.
+        await setImmediate();
         try {
           await new Life(seed).run();
         } catch (cause) {
