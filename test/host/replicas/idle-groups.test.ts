@@ -2,6 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { makeHostPlace, startHost, type HostProcess } from '../support/host-process.ts';
 import { appendMessage, openReplica, readEntries, WriteStream } from '../support/host-session.ts';
 
@@ -28,7 +29,7 @@ async function append(to: HostProcess, at: { member: string; epoch: bigint; afte
   expect(await stream.end()).toBeNull();
 }
 
-describe(`a host of ${groups} groups`, () => {
+describe(`a host of ${groups} groups`, { timeout: timeLimits.journey }, () => {
   test('all are open, one is written; after a kill all come back, and the written one goes on [I1] [CUT-3]', async () => {
     const place = await makeHostPlace(Object.fromEntries(members.map((name) => [name, 'local'])));
     host = await startHost(place);
