@@ -204,6 +204,7 @@ test('if a revert leaves a rollback nothing to undo, the migration ends, no resu
   await fleet.request(run, 'allow', { allow: ['reverted-machine'] });
   expect(await fleet.ends(run)).toBe('abandoned');
   expect(fleet.steps).toEqual(steps);
+  Object.assign(fleet.server.memoOf(run) ?? {}, { migrationId: 'of-n1' });
   expect(await fleet.during(new Resuming(fleet.server, fleet.control).status(run))).toBeNull();
   fleet.migrate('c1/n1', { finalize: 'auto' }, 'second');
   expect(await fleet.ends(run)).toBe('finalized');

@@ -125,8 +125,7 @@ export class ScriptedFleet implements AgentObserver {
     const decisions = liftOf(workflowId, this.lifts, { by: 'operator' });
     this.lifts = [];
     const args = [{ input, inputDigest: inputDigest(input), decisions, ...usual }];
-    const memo = { migrationId: input.migrationId };
-    void this.server.start({ type: 'migrateReplica', workflowId, args, memo });
+    void this.server.start({ type: 'migrateReplica', workflowId, args, memo: {} });
     return workflowId;
   }
 
