@@ -1,6 +1,7 @@
 /** Operators' decisions hold, and quorum is kept, when several events coincide. */
 import { describe, expect, test } from 'vitest';
 
+import { liftOf } from '../../core/decisions/decision.ts';
 import { standingFor } from '../../core/decisions/ledger.ts';
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
@@ -142,6 +143,34 @@ describe('a cluster', () => {
     const kinds = standingFor(state.decisions, 'replica/kv/n2').map(({ kind }) => kind);
     expect(kinds.toSorted()).toEqual(['paused', 'skipped']);
   });
+
+  test('cancelling a member’s rollback ends the cluster’s rollback too, but not that of another member', () => {
+    const state = cluster();
+    begun(state, 'n2', { phase: 'soak' });
+    const subjects = [state.subject, 'replica/kv/n2', 'replica/kv/n3'];
+    const rollbacks = subjects.map((subject) => decisionBy('rolled-back', subject));
+    takeDecisions(state, rollbacks);
+    begun(state, 'n2', { seq: 2, phase: 'rollback-stop', rollingBack: true });
+    begun(state, 'n2', { seq: 3, phase: 'soak' });
+    const standing = standingFor(state.decisions, state.subject);
+    expect(standing.map(({ subject }) => subject)).toEqual(['replica/kv/n3']);
+  });
+
+  test.each([
+    ['copy', []],
+    ['soak', ['decide']],
+  ] as const)(
+    'when a pause is lifted just before a rollback is ordered, a member in its %s gets the orders %j',
+    (phase, orders) => {
+      const state = cluster();
+      const pause = stand(state, 'paused');
+      begun(state, 'n2', { phase });
+      rollBack(state, 'n2', asked);
+      edit(state).orders = [];
+      takeDecisions(state, liftOf(state.subject, [pause.id], { by }));
+      expect(state.orders.map(({ order }) => order.order)).toEqual(orders);
+    },
+  );
 
   test('a stored failure does not apply to a member that has reached its soak since', () => {
     const state = cluster({}, (beforeCheck) => begun(beforeCheck, 'n3', { phase: 'soak' }));

@@ -30,7 +30,10 @@ export async function eventually<T>(
     const stage = progress();
     if (!stages.has(stage)) deadline = now + limitMs;
     stages.add(stage);
-    if (now > deadline) throw new Error(`not seen after ${limitMs} ms without progress: ${what}`);
+    if (now > deadline) {
+      const where = stage === '' ? '' : ` (at: ${stage})`;
+      throw new Error(`not seen after ${limitMs} ms without progress: ${what}${where}`);
+    }
     const pause = Math.max(pauseMs.shortest, pauseMs.perLook * (now - begun));
     const limit = Math.max(pauseMs.firstLimit, pauseMs.ofWait * (now - since));
     await new Promise((done) => setTimeout(done, Math.min(pause, limit, pauseMs.lastLimit)));
