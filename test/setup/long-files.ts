@@ -28,7 +28,6 @@ export const gateAndAll: readonly string[] = [
   'api/http-client.test.ts',
   'api/inventory-condition.test.ts',
   'api/metrics.test.ts',
-  'api/one-run.test.ts',
   'api/openapi.test.ts',
   'api/other-pages.test.ts',
   'api/requests.test.ts',
@@ -40,13 +39,11 @@ export const gateAndAll: readonly string[] = [
   'bench/braft-directory.test.ts',
   'bench/memory-bound.test.ts',
   'cli/bad-input.test.ts',
-  'cli/copy.test.ts',
   'cli/discard.test.ts',
   'cli/held-replica.test.ts',
   'cli/help.test.ts',
   'cli/hook-script.test.ts',
   'cli/init.test.ts',
-  'cli/inspect-directory.test.ts',
   'cli/inspect.test.ts',
   'cli/loaded-modules.test.ts',
   'cli/remedies.test.ts',
@@ -55,7 +52,6 @@ export const gateAndAll: readonly string[] = [
   'cli/transfer.test.ts',
   'cli/unsound-state.test.ts',
   'cli/verify-proof.test.ts',
-  'control/audit-chain.test.ts',
   'control/audit.test.ts',
   'control/control-commands.test.ts',
   'control/control-store.test.ts',
@@ -63,7 +59,6 @@ export const gateAndAll: readonly string[] = [
   'control/freezes.test.ts',
   'control/inventory-limits.test.ts',
   'control/notifications.test.ts',
-  'control/postgres.test.ts',
   'control/rollouts.test.ts',
   'control/store-copies.test.ts',
   'control/store-worker.test.ts',
@@ -78,22 +73,16 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/kill.test.ts',
   'e2e/failures/lost-disk.test.ts',
   'e2e/failures/process-start.test.ts',
-  'e2e/failures/recover.test.ts',
-  'e2e/fleet/apply.test.ts',
-  'e2e/fleet/lossless-resume.test.ts',
   'e2e/fleet/schedules.test.ts',
   'control/fleet-health.test.ts',
-  'e2e/fleet/upgrade-obstacles.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/hashicorp/signed-fleet.test.ts',
   'e2e/in-place/verify-proof.test.ts',
   'e2e/machines/migrate.test.ts',
   'e2e/replay.test.ts',
-  'e2e/replica/agent-log.test.ts',
   'e2e/replica/continued-as-new.test.ts',
   'e2e/replica/live.test.ts',
   'e2e/replica/long-failure.test.ts',
-  'e2e/replica/operator.test.ts',
   'e2e/replica/refused-fence.test.ts',
   'e2e/replica/torn-tail.test.ts',
   'e2e/replica/validation-failure.test.ts',
@@ -102,7 +91,6 @@ export const gateAndAll: readonly string[] = [
   'host/disk-checks/lost-disks.test.ts',
   'host/disk-checks/restart-check.test.ts',
   'host/faults/full-disk.test.ts',
-  'host/faults/host-faults.test.ts',
   'host/handover/handover-kill.test.ts',
   'host/handover/handover.test.ts',
   'host/metrics/host-metrics.test.ts',
@@ -113,21 +101,17 @@ export const gateAndAll: readonly string[] = [
   'host/mirror/live-writes.test.ts',
   'host/mirror/pair-validation.test.ts',
   'host/mirror/prepared-snapshot-kill.test.ts',
-  'host/mirror/promotion.test.ts',
   'host/protocol/host-bounds.test.ts',
   'host/protocol/large-entries.test.ts',
   'host/protocol/stream-limits.test.ts',
   'host/protocol/unusual-texts.test.ts',
-  'host/protocol/whole-tree.test.ts',
   'host/protocol/write-connection.test.ts',
   'host/replicas/external-snapshots.test.ts',
   'host/replicas/foreign-files.test.ts',
   'host/replicas/hung-disk.test.ts',
-  'host/replicas/idle-groups.test.ts',
   'host/replicas/moved-parts.test.ts',
   'host/replicas/never-empty.test.ts',
   'host/replicas/other-writer.test.ts',
-  'host/service/busy-pair.test.ts',
   'host/service/side-files.test.ts',
   'host/replicas/refused-state.test.ts',
   'host/replicas/registered-replicas.test.ts',
@@ -135,9 +119,7 @@ export const gateAndAll: readonly string[] = [
   'integrations/cpp/bad-disks.test.ts',
   'integrations/cpp/example.test.ts',
   'integrations/cpp/hand-back.test.ts',
-  'integrations/cpp/host-away.test.ts',
   'integrations/cpp/mutations.test.ts',
-  'integrations/cpp/own-storage.test.ts',
   'integrations/cpp/random-operations.test.ts',
   'integrations/cpp/rocksdb-lost-flush.test.ts',
   'integrations/cpp/rocksdb-store.test.ts',
@@ -145,7 +127,6 @@ export const gateAndAll: readonly string[] = [
   'integrations/go/go-integration.test.ts',
   'integrations/go/members.test.ts',
   'integrations/go/replacement.test.ts',
-  'package/examples.test.ts',
   'package/library.test.ts',
   'package/native-parts.test.ts',
   'simulation/availability.test.ts',
@@ -182,7 +163,6 @@ export const gateAndAll: readonly string[] = [
   'storage/families/local/log.test.ts',
   'storage/families/many-tables.test.ts',
   'storage/families/modules/family-modules.test.ts',
-  'storage/families/modules/fault-checks.test.ts',
   'storage/families/read-only-place.test.ts',
   'storage/image/copy-state.test.ts',
   'storage/image/image-round-trip.test.ts',
@@ -190,9 +170,7 @@ export const gateAndAll: readonly string[] = [
   'storage/replication/crash.test.ts',
   'storage/replication/prepared-snapshots.test.ts',
   'storage/replication/random.test.ts',
-  'web/many-clusters.test.ts',
   'web/overview.test.ts',
-  'web/starting.test.ts',
   'worker/renew-tokens.test.ts',
   'worker/rescue.test.ts',
   'worker/restricted-server.test.ts',
@@ -200,7 +178,6 @@ export const gateAndAll: readonly string[] = [
   'worker/signed-orders.test.ts',
   'worker/temporal-connection.test.ts',
   'worker/temporal-server.test.ts',
-  'worker/workflow-bundle.test.ts',
   'workflows/early-events.test.ts',
   'workflows/overloaded-worker.test.ts',
 ];
@@ -220,13 +197,19 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Generates and compiles two clients. api/openapi checks the forms that they need',
   'api/hung-temporal.test.ts':
     'Waits for real deadlines. api/gate and worker/call-deadlines have its decisions',
+  'api/one-run.test.ts': 'Waits out outages and triggers. control/run-identity has its decisions',
   'api/teams.test.ts':
     'api/limit-verdict has its decisions, and api/team-routes the refusals of a real API',
+  'cli/copy.test.ts':
+    'docs/tutorials runs the command, and storage/image/copy-state tests the copy',
+  'cli/inspect-directory.test.ts':
+    'cli/inspect runs the command, and storage/families/ reads the same directories',
+  'control/audit-chain.test.ts': 'control/audit tests the log too',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
+  'control/postgres.test.ts': 'control/control-store and control/store-copies use PostgreSQL too',
   'docs/family-tutorial.test.ts':
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
-  'docs/guides.test.ts':
-    'package/examples resumes through the API too, and e2e/fleet/apply applies a file',
+  'docs/guides.test.ts': 'api/rollouts sends its requests too, and control/apply applies a file',
   'docs/hashicorp-tutorials.test.ts': 'e2e/machines/migrate rolls out real servers too',
   'docs/rollout-tutorials.test.ts': 'e2e/demo rolls out clusters and a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
@@ -242,10 +225,12 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/failures/kill-at-random.test.ts':
     'e2e/failures/kill kills in the phases, and the simulator at random',
   'e2e/failures/machine-down.test.ts':
-    'Waits out absences in real time. e2e/replica/operator has an absent agent',
+    'Waits out absences in real time. The simulator has absent agents too',
+  'e2e/failures/recover.test.ts': 'decisions/recovery and worker/recovery-plan have its decisions',
   'e2e/failures/starved.test.ts':
     'Freezes processes for minutes. workflows/early-events has the tasks that time out',
-  'e2e/fleet/audit-trail.test.ts': 'control/audit and control/audit-chain test the log',
+  'e2e/fleet/apply.test.ts': 'control/apply and control/apply-schedules have the rules',
+  'e2e/fleet/audit-trail.test.ts': 'control/audit tests the log',
   'e2e/fleet/changed-members.test.ts': 'workflows/cluster-amendment has the rules',
   'e2e/fleet/cloned-machine.test.ts': 'workflows/second-agent and the simulator clone machines too',
   'e2e/fleet/commands-through-api.test.ts':
@@ -270,8 +255,9 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/late-runs.test.ts': 'simulation/scripted/schedule has the rules',
   'e2e/fleet/long-waits.test.ts':
     'Soaks in real time. e2e/replica/continued-as-new continues a run too',
+  'e2e/fleet/lossless-resume.test.ts': 'simulation/scripted/lossless-resume has the rules',
   'e2e/fleet/lost-databases.test.ts':
-    'control/store-copies restores the store, and package/examples resumes from a record',
+    'control/store-copies restores the store, and simulation/stopped resumes from a record',
   'e2e/fleet/lost-namespace.test.ts':
     'Waits the minute for which the SDK repeats a refused poll. e2e/failures/process-start starts the workers',
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
@@ -280,12 +266,12 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/local-pause.test.ts':
     'Waits for rescues. decisions/rescue and simulation/scripted/machine-view have the rules',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
-  'e2e/fleet/two-operators.test.ts':
-    'simulation/rollout has two operators too, and e2e/replica/operator an abandon',
+  'e2e/fleet/two-operators.test.ts': 'simulation/rollout has two operators too',
   'e2e/fleet/unattended.test.ts':
     'workflows/fleet-next-action and simulation/rollout have deadlines and blocked clusters',
   'e2e/fleet/unfollowed-runs.test.ts':
     'Needs five failing rollouts. workflows/notices has the rules',
+  'e2e/fleet/upgrade-obstacles.test.ts': 'e2e/fleet/upgrade hands runs over too',
   'e2e/fleet/witness.test.ts': 'core/witnesses has the rules',
   'e2e/hashicorp/compaction.test.ts':
     'e2e/machines/migrate compacts real servers, and storage/families/hashicorp/ the files of Nomad',
@@ -296,7 +282,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',
   'e2e/hashicorp/vault.test.ts': 'e2e/machines/migrate migrates and compacts Vault too',
   'e2e/in-place/recover.test.ts':
-    'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
+    'decisions/in-place and activities/steps/in-place-crash have the steps',
   'e2e/machines/enroll.test.ts':
     'Packs a release, and boots five machines. cli/enroll-plan has the rules, and e2e/hashicorp/signed-fleet a signed fleet',
   'e2e/machines/enroll-again.test.ts':
@@ -338,14 +324,16 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'activities/preflight/ and simulation/availability have the checks of a site',
   'e2e/machines/unit-stops.test.ts':
     'Boots four clusters, and waits out systemd. activities/preflight/unit-stops has the rules',
-  'e2e/replica/adopt.test.ts':
-    'simulation/stopped loses workflows in any phase, and e2e/replica/operator resumes from a record',
+  'e2e/replica/adopt.test.ts': 'simulation/stopped loses workflows in any phase',
+  'e2e/replica/agent-log.test.ts':
+    'Checks the log of a migration, which e2e/replica/happy-path runs',
   'e2e/replica/group-lease.test.ts': 'workflows/group-next-action has its decisions',
   'e2e/replica/hooks.test.ts': 'docs/tutorials migrates and rolls back a node with hooks',
   'e2e/replica/late-requests.test.ts':
     'workflows/cancel and simulation/stopped send requests at such moments',
   'e2e/replica/low-space.test.ts':
     'workflows/low-space and activities/steps/full-disk have the rules',
+  'e2e/replica/operator.test.ts': 'simulation/stopped has an operator with the same requests',
   'e2e/replica/replacement.test.ts': 'activities/steps/replacement has the steps',
   'e2e/replica/safeguards.test.ts': 'simulation/scripted/safeguards has the decisions',
   'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
@@ -354,8 +342,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/signing/changed-rollouts.test.ts':
     'workflows/cluster-amendment and worker/signed-orders have the rules',
   'e2e/signing/rescue.test.ts': 'Waits five minutes. simulation/scripted/rescue has the rules',
-  'e2e/signing/resume.test.ts':
-    'simulation/scripted/resume has the rules, and package/examples resumes through the API',
+  'e2e/signing/resume.test.ts': 'simulation/scripted/resume has the rules',
   'e2e/signing/second-agent.test.ts':
     'workflows/second-agent and core/clone-detection have the rules',
   'e2e/signing/signed-recovery.test.ts': 'e2e/signing/signed-migrations resumes signed runs too',
@@ -363,7 +350,14 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'worker/signed-orders has the rules, and e2e/signing/followed-inventory runs a signed fleet',
   'e2e/time-skipping/clusters.test.ts': 'simulation/rollout also waits for days on a virtual clock',
   'e2e/time-skipping/fleets.test.ts': 'simulation/rollout also waits for days on a virtual clock',
+  'host/faults/host-faults.test.ts':
+    'host/faults/full-disk, host/mirror/live-faults and host/mirror/slow-mirror have faults too',
   'host/mirror/live-rollback.test.ts': 'decisions/live and simulation/live have the rollbacks',
+  'host/mirror/promotion.test.ts': 'host/mirror/promotion-crash promotes a mirror too',
+  'host/protocol/whole-tree.test.ts': 'activities/steps/snapshot-tree moves such trees too',
+  'host/replicas/idle-groups.test.ts':
+    'Opens hundreds of groups. host/storage-host serves several too',
+  'host/service/busy-pair.test.ts': 'host/mirror/live-writes migrates under writes too',
   'host/service/every-pair.test.ts':
     'storage/replication/conformance pairs the families, and the rest of host/service/ runs the service',
   'host/service/full-target.test.ts':
@@ -371,24 +365,35 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
+  'integrations/cpp/host-away.test.ts':
+    'integrations/cpp/random-operations kills the storage host too',
+  'integrations/cpp/own-storage.test.ts':
+    'integrations/cpp/hand-back and integrations/cpp/without-host own their storage too',
   'integrations/cpp/rocksdb-other-openers.test.ts':
     'Builds an earlier release. storage/engines/failing-recovery has the same power losses',
+  'package/examples.test.ts': 'package/library runs programs on the packed package too',
   'package/install-command.test.ts': 'Builds a copy of the checkout three times',
-  'package/light-client.test.ts': 'Installs and bundles the client, which package/examples runs',
+  'package/light-client.test.ts': 'Installs and bundles the client, which api/http-client runs',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
+  'storage/families/modules/fault-checks.test.ts':
+    'storage/families/modules/family-modules checks a family too',
   'web/demo-gate.test.ts': 'simulation/scripted/gates has its decisions',
-  'web/forms.test.ts': 'web/starting fills the forms too, and core/written-amounts has the parsers',
+  'web/forms.test.ts': 'core/written-amounts has the parsers',
   'web/incident.test.ts': 'Suspends Temporal and kills workers. simulation/ compares the screens',
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
   'web/live-members.test.ts':
     'Runs the demo. activities/preflight/storage-host-check has the check',
+  'web/many-clusters.test.ts': 'Follows a very large fleet. web/overview has the same page',
   'web/pending-requests.test.ts': 'Waits for time-outs. core/view/pending-request has the rules',
   'web/scheduled-runs.test.ts': 'Waits for a cron time. control/run-identity has its decisions',
-  'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
+  'web/starting.test.ts': 'web/overview uses a browser too, and api/rollouts sends these requests',
+  'web/steering.test.ts': 'api/rollouts sends the page’s requests too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
   'worker/unruly-runs.test.ts': 'Waits for timeouts of workflow tasks, and for a worker to give up',
   'worker/worker-failures.test.ts':
     'Waits out the limits of the SDK. e2e/failures/process-start starts the workers',
+  'worker/workflow-bundle.test.ts':
+    'Bundles the workflows again and again. Every real worker loads the bundle',
 };
