@@ -193,14 +193,19 @@ describe.skipIf(missing('temporal'))('a program', () => {
       const { own, replica, source } = await begin('n1');
       const isSent = eventually('the start is sent', async () => proxy.seen.length > 0);
       proxy.faults.push(isSent.then(() => own.cancel()));
-      // Without its agent, the migration stays in preflight and refuses a rollback.
+      // Without its agent, the migration cannot end before the rollback is requested.
       await fleet.kill('m1');
       work(proxy.url);
       await expect.poll(() => proxy.answered.join()).toContain('/rollback?migrationId=');
       await fleet.run(['m1']);
       await expect(own.result()).rejects.toThrow('cancelled');
       expect(await plane.migrations.status(replica)).toMatchObject({ outcome: 'rolled-back' });
-      expect((await fleet.primaries('own'))[0]).toBe(source);
+      // A rollback that arrives during the preflight ends the migration before it writes a record.
+      const record = await fleet.storeOf('own', 'n1').read();
+      expect([record?.migration ?? null, record?.primary.uris.log ?? source]).toEqual([
+        null,
+        source,
+      ]);
     });
 
     test('the example workflow completes although its worker is killed during the start and the wait', async () => {
