@@ -39,6 +39,20 @@ export function hasWriter(path: string): boolean {
   return [...writers.values()].includes(path);
 }
 
+/** How often RocksDB has failed to open the LOCK file in each directory. */
+const failedLocks = new Map<string, number>();
+
+/**
+ * After RocksDB has failed to open a LOCK file, it refuses that path until the process ends
+ * (`LockFile` in env/fs_posix.cc). Each such failure therefore changes the directory's spelling.
+ * The count is written in binary, with `/.` and `/`, so that the path stays short.
+ */
+function spellingOf(directory: string): string {
+  const count = failedLocks.get(directory);
+  if (count === undefined) return directory;
+  return `${directory}${count.toString(2).replaceAll('1', '/.').replaceAll('0', '/')}/.`;
+}
+
 /**
  * Opens the database without any check of ours.
  * @param directory may hold links to the files of `path`, which errors name
@@ -49,7 +63,7 @@ export async function openDatabase(
 ): Promise<RocksDb> {
   shareNativeHeaps();
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
-  const db = new RocksDbConstructor(directory);
+  const db = new RocksDbConstructor(spellingOf(directory));
   const error = await new Promise<Error | null | undefined>((resolve) => {
     db.open(
       {
@@ -66,6 +80,8 @@ export async function openDatabase(
       resolve,
     );
   });
+  if (error?.message.includes('open a file for lock'))
+    failedLocks.set(directory, (failedLocks.get(directory) ?? 0) + 1);
   if (error) throw await openingError(error, path);
   if (mode !== 'read-only') writers.set(db, path);
   return db;
