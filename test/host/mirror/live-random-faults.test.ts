@@ -25,6 +25,7 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { FailingFiles } from '../support/failing-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
+import { byNewLeader } from '../../storage/replication/legal-moves.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 200 : 3;
@@ -187,7 +188,8 @@ class Life {
     if (this.#random.below(10) < 6) return append;
     const all = Object.values(moves);
     const mutation: ModelMutation = all[this.#random.below(all.length)]?.(this.model) ?? append;
-    return mutation.reset === undefined || mutation.reset >= 1n ? mutation : append;
+    const isLegal = mutation.reset === undefined || mutation.reset >= 1n;
+    return isLegal ? byNewLeader(this.model, mutation) : append;
   }
 
   /** Tries random steps that migrate the replica back and forth, until the run stops. */

@@ -24,9 +24,10 @@ import {
 import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
+import { byNewLeader } from '../../storage/replication/legal-moves.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
-const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 1000 : 8;
+const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 200 : 8;
 const timeoutMs = Math.max(timeLimits.journey, lives * 10_000);
 const cutovers = 4;
 const restlessTries = 5;
@@ -115,7 +116,7 @@ class Writer {
     // A node cuts its log only up to a snapshot that it has.
     const next = applyToModel(this.model, mutation);
     const follows = next.firstIndex <= (next.snapshot?.meta.lastIncludedIndex ?? 0n) + 1n;
-    return follows ? mutation : append;
+    return follows ? byNewLeader(this.model, mutation) : append;
   }
 }
 

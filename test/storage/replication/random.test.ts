@@ -23,6 +23,7 @@ import {
 import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from './slow-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
+import { byNewLeader } from './legal-moves.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 200 });
 const pair: PairFamilyOptions = {
@@ -121,7 +122,8 @@ class Life {
     const mutation: ModelMutation = all[this.#random.below(all.length)]?.(this.model) ?? {};
     // They are made for a log with entries; of an empty one the middle may be 0.
     const isLegal = mutation.reset === undefined || mutation.reset >= 1n;
-    return isLegal ? mutation : moves['append of several entries'](this.model);
+    if (!isLegal) return moves['append of several entries'](this.model);
+    return byNewLeader(this.model, mutation);
   }
 }
 
