@@ -11,6 +11,7 @@ import type { DatabaseFile, Pace } from '../../../../storage/external-database.t
 import { boltDatabase } from '../../../../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { isExhaustive, seed } from '../../../setup/sampling.ts';
+import { timeLimits } from '../../../setup/time-limits.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { damaged, fieldsOf, valueOf, type Field } from './bolt-fields.ts';
 import { oracle, scratch } from './raft-directories.ts';
@@ -56,7 +57,9 @@ function named(fields: readonly Field[], name: string): Field[] {
   return fields.filter((field) => field.name === name);
 }
 
-describe.skipIf(missing('go'))('the reader of bbolt files [EQ-3]', () => {
+const timeout = isExhaustive ? timeLimits.exhaustive : timeLimits.test;
+
+describe.skipIf(missing('go'))('the reader of bbolt files [EQ-3]', { timeout }, () => {
   test('finds what bbolt finds in random files, and in their copies', async () => {
     const root = await scratch();
     for (let n = 0; n < (isExhaustive ? 1000 : 40); n += 1) {
