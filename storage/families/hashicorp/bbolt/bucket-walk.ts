@@ -34,17 +34,17 @@ export class BucketWalk {
       throw pages.damaged(0, `its buckets are nested more than ${maxBucketDepth} deep`);
     }
     const order = new KeyOrder();
+    const outOfOrder = 'the keys of a bucket are out of order';
     const branch = (node: TreePage, height: number): void => {
       this.reach(node);
-      order.addBranch(node, height);
+      if (!order.addBranch(node, height)) throw pages.damaged(node.page, outOfOrder);
     };
     for await (const leaves of this.read(bucket, { branch })) {
       for (const leaf of leaves) {
         this.reach(leaf);
         if (hasOverlappingItems(leaf))
           throw pages.damaged(leaf.page, 'the items of a leaf overlap');
-        if (!order.addLeaf(leaf))
-          throw pages.damaged(leaf.page, 'the keys of a bucket are out of order');
+        if (!order.addLeaf(leaf)) throw pages.damaged(leaf.page, outOfOrder);
       }
       order.releaseLeaves();
       yield leaves;

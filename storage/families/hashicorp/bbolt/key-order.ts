@@ -25,14 +25,15 @@ export class KeyOrder {
   readonly #parents: Parent[] = [];
   #last: Key = { bytes: Buffer.alloc(0), start: 0, length: 0 };
 
-  /** Takes each branch before its children. */
-  addBranch(node: TreePage, height: number): void {
+  /** Takes each branch before its children, and returns whether its own keys are in order. */
+  addBranch(node: TreePage, height: number): boolean {
     const above = this.#above.get(node.page) ?? [];
     this.#above.delete(node.page);
     if (height === 1) this.#parents.push({ node, above, next: 0 });
     else
       for (let i = 0; i < node.count; i += 1)
         this.#above.set(childOf(node, i), [...(i === 0 ? above : []), keyAt(node, i)]);
+    return hasOrderedKeys(node);
   }
 
   /** Takes each leaf from left to right, and returns whether it is in order. */

@@ -123,6 +123,18 @@ describe.skipIf(missing('go'))('the reader of bbolt files [EQ-3]', { timeout }, 
     expect(Math.min(outcomes.refused, outcomes.read)).toBeGreaterThan(100);
   });
 
+  test('refuses a branch whose first key is above its second, where bbolt would miss an item', async () => {
+    const path = await written(1024, 10, 100);
+    const file = readFileSync(path);
+    // The first key of a nested bucket is "0", so one byte decides its order.
+    const [key] = named(fieldsOf(file), 'branch key').filter((one) => valueOf(file, one) === 48n);
+    if (!key) throw new Error('the file lacks a branch');
+    const intact = await oracle('read-buckets', path);
+    writeFileSync(path, damaged(file, key, 56n));
+    expect(await oracle('read-buckets', path)).not.toBe(intact);
+    expect(await ourDigest(path)).toBe('refused');
+  });
+
   test('refuses a file that is cut short before its last tree page', async () => {
     const path = await written(1024, 10, 100);
     const file = readFileSync(path);
