@@ -28,6 +28,7 @@ export const gateAndAll: readonly string[] = [
   'api/http-client.test.ts',
   'api/inventory-condition.test.ts',
   'api/metrics.test.ts',
+  'api/one-run.test.ts',
   'api/openapi.test.ts',
   'api/other-pages.test.ts',
   'api/requests.test.ts',
@@ -197,7 +198,6 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Generates and compiles two clients. api/openapi checks the forms that they need',
   'api/hung-temporal.test.ts':
     'Waits for real deadlines. api/gate and worker/call-deadlines have its decisions',
-  'api/one-run.test.ts': 'Waits out outages and triggers. control/run-identity has its decisions',
   'api/teams.test.ts':
     'api/limit-verdict has its decisions, and api/team-routes the refusals of a real API',
   'cli/copy.test.ts':
