@@ -1,5 +1,5 @@
 // npm test: sets a fresh machine up and runs tests. Without arguments it runs the quick suite, with
-// `--gate` that of continuous integration, and with `--all` every file (test/setup/long-files.ts).
+// `--gate` that of continuous integration, and with `--all` every file (test/setup/suites.ts).
 // `--part=<name>` keeps to one part of test/setup/parts.json, and `--clauses` judges their results.
 // `--all --continue` skips the files that have passed on this commit with the last seed.
 // Other arguments go to vitest. Ends with "N passed, N failed" on a line of its own.
@@ -28,8 +28,12 @@ const toContinue = `${everyTest}, no uncommitted change, no -t, and no QUORUMSHI
 /** Writes the durations down for everybody. */
 const commitDurations = '--keep-durations';
 
-/** The files share processes, and the output has only progress, failures and a summary. */
-const quickOptions = ['--no-isolate', '--reporter=dot', '--silent=passed-only'];
+/** Short files share processes. The quick suite prints only progress, failures and a summary. */
+const suiteOptions = {
+  quick: ['--no-isolate', '--reporter=dot', '--silent=passed-only'],
+  gate: ['--no-isolate'],
+  all: [],
+};
 
 const onePart = '--part=';
 const outcomesDirectory = join(root, '.cache', 'gate');
@@ -105,8 +109,7 @@ async function runTests(excluded, stored) {
     const before = readResults(file).length;
     const exclude = excluded.map((path) => `--exclude=${asCompiled(join('test', path))}`);
     const mayBeDone = given.includes(continueRun) ? ['--passWithNoTests'] : [];
-    const ofSuite = chosenSuite() === 'quick' ? quickOptions : [];
-    const options = [...exclude, ...mayBeDone, ...ofSuite, ...forVitest];
+    const options = [...exclude, ...mayBeDone, ...suiteOptions[chosenSuite()], ...forVitest];
     const args = [program('vitest/vitest.mjs'), 'run', ...options];
     const code = await run(process.execPath, args, { env });
     return { code, results: readResults(file).slice(before) };
@@ -186,7 +189,7 @@ await launch(async () => {
     writeFileSync(outcomesFile(chosenPart), JSON.stringify(outcomes));
   }
   if (isWholeGate) {
-    const { onlyAll } = await setup('long-files');
+    const { onlyAll } = await setup('outside-gate');
     for (const [file, why] of Object.entries(onlyAll)) console.log(`not run: ${file} (${why})`);
   }
   if (excluded.length > 0 && chosenPart === undefined) {

@@ -230,7 +230,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     }
   });
 
-  test('starts two runs for two triggers at once', async () => {
+  test.runIf(isExhaustive)('starts two runs for two triggers at once', async () => {
     const { schedules, fleets } = plane;
     await createSchedule('twice', 'twice', 'buffer-one');
     const runs = await Promise.all([schedules.start('twice'), schedules.start('twice')]);
@@ -245,38 +245,41 @@ describe.skipIf(missing('temporal'))('a client', () => {
     }
   });
 
-  test('finds its run although its clock is ahead, and Temporal ignores its time', async () => {
-    const { TEMPORAL_ADDRESS: address = '', TEMPORAL_NAMESPACE: namespace = '' } = fleet.env;
-    // Temporal then uses its own time, as it always does up to 1.28.
-    const withoutTime: Interceptor = (options, next) =>
-      new InterceptingCall(next(options), {
-        sendMessage: (message: Uint8Array, send) => {
-          if (!options.method_definition.path.endsWith('/PatchSchedule')) return send(message);
-          const { PatchScheduleRequest } = proto.temporal.api.workflowservice.v1;
-          const request = PatchScheduleRequest.decode(message);
-          delete request.patch?.triggerImmediately?.scheduledTime;
-          return send(PatchScheduleRequest.encode(request).finish());
-        },
+  test.runIf(isExhaustive)(
+    'finds its run although its clock is ahead, and Temporal ignores its time',
+    async () => {
+      const { TEMPORAL_ADDRESS: address = '', TEMPORAL_NAMESPACE: namespace = '' } = fleet.env;
+      // Temporal then uses its own time, as it always does up to 1.28.
+      const withoutTime: Interceptor = (options, next) =>
+        new InterceptingCall(next(options), {
+          sendMessage: (message: Uint8Array, send) => {
+            if (!options.method_definition.path.endsWith('/PatchSchedule')) return send(message);
+            const { PatchScheduleRequest } = proto.temporal.api.workflowservice.v1;
+            const request = PatchScheduleRequest.decode(message);
+            delete request.patch?.triggerImmediately?.scheduledTime;
+            return send(PatchScheduleRequest.encode(request).finish());
+          },
+        });
+      const channelArgs = proxyChannelArgs(address);
+      const connection = await Connection.connect({
+        address,
+        channelArgs,
+        interceptors: [withoutTime],
       });
-    const channelArgs = proxyChannelArgs(address);
-    const connection = await Connection.connect({
-      address,
-      channelArgs,
-      interceptors: [withoutTime],
-    });
-    onTestFinished(() => connection.close());
-    const schedules = new ScheduleClient({ client: new Client({ connection, namespace }) });
-    await createSchedule('ahead', 'ahead', 'skip');
-    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 600_000, shouldAdvanceTime: true });
-    onTestFinished(() => void vi.useRealTimers());
-    const result = schedules.result(await schedules.start('ahead'));
-    const begun = async (): Promise<void> =>
-      await expect.poll(() => statesOf('ahead')).toEqual(['began']);
-    await Promise.race([result, begun()]);
-    vi.useRealTimers();
-    await plane.fleets.abandon('ahead', 'ahead');
-    expect(await result).toMatchObject(abandoned('ahead'));
-  });
+      onTestFinished(() => connection.close());
+      const schedules = new ScheduleClient({ client: new Client({ connection, namespace }) });
+      await createSchedule('ahead', 'ahead', 'skip');
+      vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 600_000, shouldAdvanceTime: true });
+      onTestFinished(() => void vi.useRealTimers());
+      const result = schedules.result(await schedules.start('ahead'));
+      const begun = async (): Promise<void> =>
+        await expect.poll(() => statesOf('ahead')).toEqual(['began']);
+      await Promise.race([result, begun()]);
+      vi.useRealTimers();
+      await plane.fleets.abandon('ahead', 'ahead');
+      expect(await result).toMatchObject(abandoned('ahead'));
+    },
+  );
 
   test('finds that runs of schedules which are due together are skipped, or get different ids', async () => {
     const due = new Date(Math.floor(Date.now() / 1000) * 1000);
@@ -335,7 +338,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     });
   });
 
-  test('waits without a query, and its signal ends only the call', async () => {
+  test.runIf(isExhaustive)('waits without a query, and its signal ends only the call', async () => {
     const proxy = await FaultyProxy.before(url);
     const { migrations, schedules } = new HttpControlPlane(proxy);
     const run = await migrations.start(requestFor('n3'));
@@ -366,45 +369,48 @@ describe.skipIf(missing('temporal'))('a client', () => {
     expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/streams\S* 0$/m);
   });
 
-  test('lists the runs beside one that a payload codec has encoded, and replaces it', async () => {
-    const encoded = {
-      metadata: { encoding: Buffer.from('binary/encrypted') },
-      data: Buffer.from('?'),
-    };
-    const codec = {
-      encode: async (all: object[]) => all.map(() => encoded),
-      decode: async (all: object[]) => all,
-    };
-    const {
-      connection,
-      options: { namespace },
-    } = fleet.temporal;
-    const foreign = new Client({
-      connection,
-      namespace,
-      dataConverter: { payloadCodecs: [codec] },
-    });
-    const runs = [
-      ['migrateReplica', 'replica/kv/coded', plane.migrations],
-      ['migrateCluster', 'cluster/coded', plane.clusters],
-      ['migrateFleet', 'fleet/coded', plane.fleets],
-    ] as const;
-    for (const [type, workflowId, client] of runs) {
-      const memo = { migrationId: 'x', rolloutId: 'x' };
-      await foreign.workflow.start(type, {
-        workflowId,
-        taskQueue: controlTaskQueue,
-        args: [{}],
-        memo,
+  test.runIf(isExhaustive)(
+    'lists the runs beside one that a payload codec has encoded, and replaces it',
+    async () => {
+      const encoded = {
+        metadata: { encoding: Buffer.from('binary/encrypted') },
+        data: Buffer.from('?'),
+      };
+      const codec = {
+        encode: async (all: object[]) => all.map(() => encoded),
+        decode: async (all: object[]) => all,
+      };
+      const {
+        connection,
+        options: { namespace },
+      } = fleet.temporal;
+      const foreign = new Client({
+        connection,
+        namespace,
+        dataConverter: { payloadCodecs: [codec] },
       });
-      await expect
-        .poll(async () => JSON.stringify(await client.list({ limit: 100 })))
-        .toContain('coded');
-    }
-    for (const path of ['v1/overview', 'v1/migrations/kv/coded', 'metrics'])
-      expect(await fetch(`${url}/${path}`), path).toMatchObject({ status: 200 });
-    expect((await fleetFailures(fleet.temporal)).silent).toContain('fleet/coded');
-    await foreign.workflow.getHandle('replica/kv/coded').terminate();
-    expect(await plane.migrations.start(requestFor('coded'))).toMatchObject({ fresh: true });
-  });
+      const runs = [
+        ['migrateReplica', 'replica/kv/coded', plane.migrations],
+        ['migrateCluster', 'cluster/coded', plane.clusters],
+        ['migrateFleet', 'fleet/coded', plane.fleets],
+      ] as const;
+      for (const [type, workflowId, client] of runs) {
+        const memo = { migrationId: 'x', rolloutId: 'x' };
+        await foreign.workflow.start(type, {
+          workflowId,
+          taskQueue: controlTaskQueue,
+          args: [{}],
+          memo,
+        });
+        await expect
+          .poll(async () => JSON.stringify(await client.list({ limit: 100 })))
+          .toContain('coded');
+      }
+      for (const path of ['v1/overview', 'v1/migrations/kv/coded', 'metrics'])
+        expect(await fetch(`${url}/${path}`), path).toMatchObject({ status: 200 });
+      expect((await fleetFailures(fleet.temporal)).silent).toContain('fleet/coded');
+      await foreign.workflow.getHandle('replica/kv/coded').terminate();
+      expect(await plane.migrations.start(requestFor('coded'))).toMatchObject({ fresh: true });
+    },
+  );
 });

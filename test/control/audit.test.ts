@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { lineAfter, type AuditHead } from '../../control/audit/audit-chain.ts';
 import { auditLines, verifyExport, verifyStore } from '../../control/audit/audit-verification.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
 import { appendMany, entry } from './audit-entries.ts';
 import {
@@ -21,7 +22,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
   test('two writers that are killed repeatedly lose no durable line, and leave an intact chain [I18]', () =>
     withStore(async (store, controlDir) => {
       const durable: string[] = [];
-      for (let round = 0; round < 8; round += 1) {
+      for (let round = 0; round < (isExhaustive ? 8 : 2); round += 1) {
         const writers = ['a', 'b'].map((name) => startWriter(controlDir, `${name}${round}`));
         await Promise.all(writers.map(({ wrote }) => wrote(10 + round * 7)));
         durable.push(...(await Promise.all(writers.map(({ kill }) => kill()))).flat());

@@ -9,6 +9,7 @@ import { openControlStore, type ControlStore } from '../../control/store/control
 import { tableKeys } from '../../control/store/store-schema.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { runCli } from '../cli/run-cli.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
 import {
   alter,
@@ -196,7 +197,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
     }));
 });
 
-describe.skipIf(missing('postgres'))('a move to PostgreSQL', () => {
+describe.runIf(isExhaustive && !missing('postgres'))('a move to PostgreSQL', () => {
   const { withStore } = postgresStores();
 
   test('move-store copies all data to PostgreSQL, and no process can use the SQLite store afterwards', () =>

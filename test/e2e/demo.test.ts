@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 
 import { describe, expect, test } from 'vitest';
 
+import type { FleetView } from '../../core/view/fleet-view.ts';
 import { runInDemo } from '../docs/page-blocks.ts';
 import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -29,39 +30,49 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: timeLimits.journey }
     ...(await readdir(parent)),
     ...(await pidsNaming(parent)),
   ];
+  const hasMovedIn = (wave: number) => (view: FleetView) =>
+    Boolean(view.waves[wave]?.clusters[0]?.moved?.members);
 
-  test('waits for approval, survives its faults, and after Ctrl-C has lost and left nothing', async () => {
-    // The visitor's own server is not used.
-    const demo = await startDemo({ TEMPORAL_ADDRESS: 'unused.invalid:7233' });
-    await demo.said(/not a Raft implementation.*docs\/tutorials\/fleet\.md/s);
-    await demo.until('a member has moved', ({ waves }) =>
-      Boolean(waves[0]?.clusters[0]?.moved?.members),
-    );
-    for (const line of ['agent m9', 'agent', 'host', 'control']) demo.type(line);
-    await demo.said(/There is no machine m9/);
-    await demo.said(/(Restarted the .*){3}/s);
-    await demo.said(/Next wave needs approval/);
-    // Nobody has asked for this history before.
-    const params = { path: { cluster: 'sessions', member: 'n2' } };
-    const history = demo.api.calls.GET('/v1/migrations/{cluster}/{member}/history', { params });
-    expect((await demo.api.answered(history)).samples).not.toEqual([]);
-    expect(await runReadmeExample(demo.output())).toContain('5 clusters: 1 soaking');
-    await expect
-      .poll(() => demo.api.answered(demo.api.calls.GET('/v1/schedules')))
-      .toMatchObject({ items: [{ schedule: 'weekly', fleet: 'staging' }] });
-    await demo.approve();
-    if (isExhaustive)
-      expect(await runReadmeExample(demo.output(), /npm run example migrate/)).toMatch(
-        /^finalized$/m,
-      );
-    await demo.until('the second wave moves', ({ waves }) =>
-      Boolean(waves[1]?.clusters[0]?.moved?.members),
-    );
+  async function expectCleanEnd(demo: Awaited<ReturnType<typeof startDemo>>): Promise<void> {
     demo.child.kill('SIGINT');
     expect(await demo.ended, demo.output()).toBe(0);
     expect(demo.output()).toMatch(/Read back all [\d,]+ acknowledged writes of 18 replicas/);
     expect(await leftIn(demo.parent)).toEqual([]);
+  }
+
+  test('moves a member, and after Ctrl-C has lost and left nothing', async () => {
+    const demo = await startDemo();
+    await demo.until('a member has moved', hasMovedIn(0));
+    await expectCleanEnd(demo);
   });
+
+  test.runIf(isExhaustive)(
+    'waits for approval, survives its faults, and after Ctrl-C has lost and left nothing',
+    async () => {
+      // The visitor's own server is not used.
+      const demo = await startDemo({ TEMPORAL_ADDRESS: 'unused.invalid:7233' });
+      await demo.said(/not a Raft implementation.*docs\/tutorials\/fleet\.md/s);
+      await demo.until('a member has moved', hasMovedIn(0));
+      for (const line of ['agent m9', 'agent', 'host', 'control']) demo.type(line);
+      await demo.said(/There is no machine m9/);
+      await demo.said(/(Restarted the .*){3}/s);
+      await demo.said(/Next wave needs approval/);
+      // Nobody has asked for this history before.
+      const params = { path: { cluster: 'sessions', member: 'n2' } };
+      const history = demo.api.calls.GET('/v1/migrations/{cluster}/{member}/history', { params });
+      expect((await demo.api.answered(history)).samples).not.toEqual([]);
+      expect(await runReadmeExample(demo.output())).toContain('5 clusters: 1 soaking');
+      await expect
+        .poll(() => demo.api.answered(demo.api.calls.GET('/v1/schedules')))
+        .toMatchObject({ items: [{ schedule: 'weekly', fleet: 'staging' }] });
+      await demo.approve();
+      expect(await runReadmeExample(demo.output(), /npm run example migrate/)).toMatch(
+        /^finalized$/m,
+      );
+      await demo.until('the second wave moves', hasMovedIn(1));
+      await expectCleanEnd(demo);
+    },
+  );
 
   test.runIf(isExhaustive)(
     'tells writes that are gone from a replica that it cannot read, and keeps the files',

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { brokenLinks } from '../tidy/page-links.ts';
@@ -72,21 +73,24 @@ describe('an installed package', () => {
     });
   });
 
-  test('proves a family by the conformance suite as docs/integrate/library.md shows it', async () => {
-    expect(await installed.compile('family', await programOf('conformanceCases'))).toEqual([]);
-    const { code, output } = await installed.run([
-      '--test',
-      '--test-reporter=tap',
-      '--test-name-pattern=^published',
-      'family.js',
-    ]);
-    expect({ code, output }).toMatchObject({
-      code: 0,
-      output: expect.stringMatching(/^# pass [1-9]/m),
-    });
-  });
+  test.runIf(isExhaustive)(
+    'proves a family by the conformance suite as docs/integrate/library.md shows it',
+    async () => {
+      expect(await installed.compile('family', await programOf('conformanceCases'))).toEqual([]);
+      const { code, output } = await installed.run([
+        '--test',
+        '--test-reporter=tap',
+        '--test-name-pattern=^published',
+        'family.js',
+      ]);
+      expect({ code, output }).toMatchObject({
+        code: 0,
+        output: expect.stringMatching(/^# pass [1-9]/m),
+      });
+    },
+  );
 
-  test.skipIf(missing('temporal'))(
+  test.runIf(isExhaustive && !missing('temporal'))(
     'migrates a replica as docs/integrate/library.md shows it',
     async () => {
       const shared = await sharedTemporal();

@@ -2,14 +2,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
-import { gateAndAll, onlyAll } from './long-files.ts';
+import { gateAndAll } from './long-files.ts';
+import { onlyAll } from './outside-gate.ts';
 
 const outsideGate = Object.keys(onlyAll);
 const skipped = { quick: [...gateAndAll, ...outsideGate], gate: outsideGate, all: [] } as const;
 
 export type Suite = keyof typeof skipped;
 
-/** Whether an entry of long-files.ts names this file, or a folder that contains it. */
+/** Whether an entry of those lists names this file, or a folder that contains it. */
 export function matches(entry: string, file: string): boolean {
   return entry.endsWith('/') ? file.startsWith(entry) : file === entry;
 }

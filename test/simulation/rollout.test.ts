@@ -4,7 +4,7 @@ import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
 import { isExhaustive, seed } from '../setup/sampling.ts';
 
-test('one seed gives one trace of a fleet', async () => {
+test.runIf(isExhaustive)('one seed gives one trace of a fleet', async () => {
   const options = ['--scenario', 'fleet', '--seed', '1'];
   const [first, again] = await Promise.all([runSimulator(...options), runSimulator(...options)]);
   expect(first.output).toMatch(/fault .*the rollout has ended as/s);
@@ -33,7 +33,7 @@ test.runIf(isExhaustive)(
   },
 );
 
-test(
+test.runIf(isExhaustive)(
   'an operator who looks only when notified ends every wait with the printed commands [OPS-14] [ROLL-7] [ROLL-9]',
   { timeout: timeLimits.journey },
   async () => {

@@ -4,7 +4,7 @@ import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
 import { isExhaustive, seed } from '../setup/sampling.ts';
 
-test('one seed gives one trace, and another seed another', async () => {
+test.runIf(isExhaustive)('one seed gives one trace, and another seed another', async () => {
   const [first, again, other] = await Promise.all(
     ['1', '1', '2'].map((one) => runSimulator('--seed', one)),
   );

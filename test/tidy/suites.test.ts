@@ -1,15 +1,19 @@
-/** The lists of test/setup/long-files.ts leave each suite what it must prove. */
+/** The lists in test/setup/ leave each suite what it must prove. */
 import { readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { gateAndAll, onlyAll } from '../setup/long-files.ts';
+import { gateAndAll } from '../setup/long-files.ts';
+import { onlyAll } from '../setup/outside-gate.ts';
 import { filesOf, matches, partOf, parts, type Suite } from '../setup/suites.ts';
 import { clausesIn, kinds, unproven } from '../setup/proven.ts';
 
 /** Names of tests that run only with `--all` or QUORUMSHIFT_LONG=1, and so prove nothing. */
 const longTests = /\.runIf\(\s*(?:isLong|isExhaustive)\b.*?\)\(\s*(['"`]).*?\1/g;
+
+/** Under an hour on two cores, so that a machine which is half again as slow ends in 90 minutes. */
+const gateCpuSeconds = 7_200;
 
 function clausesOf(suite: Suite): Set<string> {
   const texts = filesOf(suite).map((file) => readFileSync(`test/${file}`, 'utf8'));
@@ -33,6 +37,16 @@ test('the gate proves every clause', () => {
 
 test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind]) => {
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
+});
+
+test('the stored CPU times of the gate’s files are complete, and within its budget', () => {
+  const stored = JSON.parse(readFileSync('test/setup/run/durations.json', 'utf8'));
+  const secondsOf = (file: string): number | undefined => stored[file]?.cpuSeconds;
+  const remedy = 'Measure each with `npm test -- --gate --keep-durations test/<file>`';
+  const unmeasured = gateAndAll.filter((file) => secondsOf(file) === undefined);
+  expect(unmeasured, remedy).toEqual([]);
+  const total = filesOf('gate').reduce((sum, file) => sum + (secondsOf(file) ?? 0), 0);
+  expect(total, 'Move a file to test/setup/outside-gate.ts').toBeLessThan(gateCpuSeconds);
 });
 
 test('the gate has a run on real machines, which a machine without namespaces skips', () => {

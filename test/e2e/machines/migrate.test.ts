@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 
+import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -16,7 +17,28 @@ import { withoutLinux } from './other-platforms.ts';
 
 const command = 'vault --to wal --ssh admin@vault-1 --soak 1 --yes';
 
-test.skipIf(missing('machines') || missing('temporal') || missing('vault') || missing('cc'))(
+const isMissing = missing('machines') || missing('temporal') || missing('vault');
+
+test.skipIf(isMissing)(
+  'migrate moves Vault to WAL while a client writes, and leaves nothing after the finalize',
+  { timeout: timeLimits.longJourney },
+  async () => {
+    const cluster = await InstalledCluster.start('vault');
+    onTestFinished(() => cluster.network.close());
+    const expectUnharmed = underWrites(cluster);
+    const { outcome, members } = await startMigrate(cluster, command).result();
+    expect(outcome).toBe('soaked');
+    expect(members.map(({ storage }) => storage)).toEqual(['wal', 'wal', 'wal']);
+    for (const server of cluster.servers) await server.run('grep raft_wal /etc/vault.d/vault.hcl');
+    expect((await startMigrate(cluster, `${command} --finalize`).result()).outcome).toBe(
+      'finalized',
+    );
+    await expectUninstalled(cluster);
+    await expectUnharmed();
+  },
+);
+
+test.runIf(isExhaustive && !isMissing && !missing('cc'))(
   'migrate moves Vault to WAL and back and finalizes a compaction without Linux’s tools, although it is killed and loses its state [AVAIL-6]',
   { timeout: timeLimits.longJourney },
   async () => {

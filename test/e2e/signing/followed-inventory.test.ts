@@ -10,6 +10,7 @@ import type { OperationAnswer } from '../../../schemas/http/operation.ts';
 import type { Inventory } from '../../../schemas/inventory.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
@@ -142,65 +143,76 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     expect(await fleet.primaries('b')).toEqual(fleet.targets('b'));
   });
 
-  test('an inventory change does not sign a schedule again if it was edited directly in Temporal, or its key was revoked [OPS-11]', async () => {
-    const replace = async (name: string, more: object): Promise<void> => {
-      const { revision = '' } = await schedules.describe(name);
-      await schedules.replace({ ...(await schedules.definition(name)), ...more }, { revision });
-    };
-    const { policy, signed } = await schedules.definition('s');
-    await replace('fixed', { followInventory: true });
-    await replace('s', { note: 'other', policy: { ...policy, soakSeconds: 7 } });
-    expect(await store('a', 'b')).toMatchObject({
-      schedules: [{ schedule: 's', problem: expect.stringContaining('another version') }],
-    });
-    await replace('s', { note: '', policy });
+  test.runIf(isExhaustive)(
+    'an inventory change does not sign a schedule again if it was edited directly in Temporal, or its key was revoked [OPS-11]',
+    async () => {
+      const replace = async (name: string, more: object): Promise<void> => {
+        const { revision = '' } = await schedules.describe(name);
+        await schedules.replace({ ...(await schedules.definition(name)), ...more }, { revision });
+      };
+      const { policy, signed } = await schedules.definition('s');
+      await replace('fixed', { followInventory: true });
+      await replace('s', { note: 'other', policy: { ...policy, soakSeconds: 7 } });
+      expect(await store('a', 'b')).toMatchObject({
+        schedules: [{ schedule: 's', problem: expect.stringContaining('another version') }],
+      });
+      await replace('s', { note: '', policy });
 
-    await cli(`key create next --out ${fleet.path('next')}`);
-    await writeFile(
-      fleet.path('keys', 'signing.key'),
-      await readFile(fleet.path('next', 'signing.key')),
-    );
-    await cli('key revoke api');
-    expect(await store('a', 'b')).toMatchObject({
-      schedules: [{ problem: expect.stringContaining('no trusted key') }],
-    });
-    const moved = await runCli(['inventory', 'update', '--api', fleet.apiUrl], {
-      env: { ...fleet.env, QUORUMSHIFT_API_TOKEN: secret },
-    });
-    expect([moved.code, moved.stdout.toString()]).toEqual([
-      8,
-      expect.stringContaining('s stays outdated'),
-    ]);
-    const update = (body: object) => change('POST', 'schedules/s/update', body);
-    expect(await update({})).toMatchObject({ code: 'schedule.not-updated' });
-    expect((await schedules.definition('s')).signed).toEqual(signed);
-    expect(await update({ fleet: 'f', policy, selection: {} })).toMatchObject({ changed: true });
-    expect(await store('a')).toMatchObject({ schedules: [{ change: 'removes b' }] });
-  });
+      await cli(`key create next --out ${fleet.path('next')}`);
+      await writeFile(
+        fleet.path('keys', 'signing.key'),
+        await readFile(fleet.path('next', 'signing.key')),
+      );
+      await cli('key revoke api');
+      expect(await store('a', 'b')).toMatchObject({
+        schedules: [{ problem: expect.stringContaining('no trusted key') }],
+      });
+      const moved = await runCli(['inventory', 'update', '--api', fleet.apiUrl], {
+        env: { ...fleet.env, QUORUMSHIFT_API_TOKEN: secret },
+      });
+      expect([moved.code, moved.stdout.toString()]).toEqual([
+        8,
+        expect.stringContaining('s stays outdated'),
+      ]);
+      const update = (body: object) => change('POST', 'schedules/s/update', body);
+      expect(await update({})).toMatchObject({ code: 'schedule.not-updated' });
+      expect((await schedules.definition('s')).signed).toEqual(signed);
+      expect(await update({ fleet: 'f', policy, selection: {} })).toMatchObject({ changed: true });
+      expect(await store('a')).toMatchObject({ schedules: [{ change: 'removes b' }] });
+    },
+  );
 
-  test('an update makes a schedule from an earlier release follow the inventory', async () => {
-    await schedules.create({
-      ...(await schedules.definition('s')),
-      schedule: 'old',
-      followInventory: false,
-    });
-    const body = { followInventory: true, selection: { labels: { env: 'prod' } } };
-    expect(await change('POST', 'schedules/old/update', body)).toMatchObject({ changed: true });
-    await schedules.delete('s');
-    expect(await store('a', 'b', 'c')).toMatchObject({
-      schedules: [{ schedule: 'old', change: 'adds b' }],
-    });
-  });
+  test.runIf(isExhaustive)(
+    'an update makes a schedule from an earlier release follow the inventory',
+    async () => {
+      await schedules.create({
+        ...(await schedules.definition('s')),
+        schedule: 'old',
+        followInventory: false,
+      });
+      const body = { followInventory: true, selection: { labels: { env: 'prod' } } };
+      expect(await change('POST', 'schedules/old/update', body)).toMatchObject({ changed: true });
+      await schedules.delete('s');
+      expect(await store('a', 'b', 'c')).toMatchObject({
+        schedules: [{ schedule: 'old', change: 'adds b' }],
+      });
+    },
+  );
 
-  test('reordering the inventory reorders the clusters of a schedule that follows it, and keeps its pause [OPS-11]', async () => {
-    await schedules.pause('old', 'holidays');
-    expect(await store('b', 'a', 'c')).toMatchObject({
-      difference: { changed: [], reordered: ['b', 'a'] },
-      schedules: [{ schedule: 'old', change: 'reorders b, a', problem: null }],
-    });
-    expect(await show('old')).toMatchObject({ paused: true, note: 'holidays', outdated: false });
-    await writeFile(fleet.path('later.json'), JSON.stringify(only('c', 'b', 'a')));
-    // The schedule's own clusters keep their order.
-    expect(await cli(`inventory put ${fleet.path('later.json')}`)).toMatch(/reordered c, b, a\n$/);
-  });
+  test.runIf(isExhaustive)(
+    'reordering the inventory reorders the clusters of a schedule that follows it, and keeps its pause [OPS-11]',
+    async () => {
+      await schedules.pause('old', 'holidays');
+      expect(await store('b', 'a', 'c')).toMatchObject({
+        difference: { changed: [], reordered: ['b', 'a'] },
+        schedules: [{ schedule: 'old', change: 'reorders b, a', problem: null }],
+      });
+      expect(await show('old')).toMatchObject({ paused: true, note: 'holidays', outdated: false });
+      await writeFile(fleet.path('later.json'), JSON.stringify(only('c', 'b', 'a')));
+      // The schedule's own clusters keep their order.
+      expect(await cli(`inventory put ${fleet.path('later.json')}`)).toMatch(
+        /reordered c, b, a\n$/,
+      );
+    },
+  );
 });

@@ -11,6 +11,7 @@ import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import type { TemporalServer } from '../../../worker/dev/temporal-server.ts';
 import { readEntries } from '../../host/support/host-session.ts';
 import { SteadyWriter } from '../../host/support/steady-writer.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
@@ -97,103 +98,109 @@ describe.skipIf(missing('temporal'))('with signed orders [OPS-8]', () => {
     expect(await machine.digest(source)).toMatchObject({ root });
   });
 
-  test('a migration whose machine was reverted to an older state waits, even after a recovery, until a signed request allows it [CUT-20] [OPS-10]', async () => {
-    const replica = { cluster: 'vm', member: 'n1' };
-    const source = await machine.unpack('node-killed', 'vm/a');
-    const { root } = await machine.digest(source);
-    const target = machine.uri('local', 'vm/b');
-    const store = machine.storeOf(replica);
-    const snapshot = async (name: string) => {
-      const paths = [join(machine.data, 'vm'), store.directory.root];
-      await mkdir(store.directory.root, { recursive: true });
-      for (const [i, path] of paths.entries())
-        await cp(path, machine.path(`${name}-${i}`), { recursive: true });
-      return async () => {
-        for (const [i, path] of paths.entries()) {
-          await rm(path, { recursive: true });
-          await rename(machine.path(`${name}-${i}`), path);
-        }
+  test.runIf(isExhaustive)(
+    'a migration whose machine was reverted to an older state waits, even after a recovery, until a signed request allows it [CUT-20] [OPS-10]',
+    async () => {
+      const replica = { cluster: 'vm', member: 'n1' };
+      const source = await machine.unpack('node-killed', 'vm/a');
+      const { root } = await machine.digest(source);
+      const target = machine.uri('local', 'vm/b');
+      const store = machine.storeOf(replica);
+      const snapshot = async (name: string) => {
+        const paths = [join(machine.data, 'vm'), store.directory.root];
+        await mkdir(store.directory.root, { recursive: true });
+        for (const [i, path] of paths.entries())
+          await cp(path, machine.path(`${name}-${i}`), { recursive: true });
+        return async () => {
+          for (const [i, path] of paths.entries()) {
+            await rm(path, { recursive: true });
+            await rename(machine.path(`${name}-${i}`), path);
+          }
+        };
       };
-    };
-    const approve = async () => {
-      const { view } = await until(replica, 'needs approval');
-      const revert = await snapshot(randomUUID());
-      await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+      const approve = async () => {
+        const { view } = await until(replica, 'needs approval');
+        const revert = await snapshot(randomUUID());
+        await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+        await until(replica, 'the soak has ended');
+        return revert;
+      };
+      const withKey = { QUORUMSHIFT_KEY_DIR: machine.path('keys') };
+
+      const toBefore = await snapshot('before');
+      const policy = {
+        approval: 'manual',
+        finalize: 'manual',
+        deleteSource: true,
+        probeEverySeconds: null,
+      } as const;
+      await signing.start(machine.input({ replica, source, target, policy }));
+      await approve();
+      await toBefore();
+      const refused = await runCli(machine, ['finalize', 'vm/n1', '--yes'], withKey);
+      expect(refused.stderr).toMatch(/went back in time.*are missing.*quorumshift abandon vm\/n1/s);
+      await signing.resume(replica);
+      await machine.client.allow(replica, ['reverted-machine']);
+      await until(replica, 'refuses to allow reverted-machine');
+      expect(await store.read()).toBeNull();
+      await runCli(machine, ['resume', 'vm/n1', '--allow', 'reverted-machine'], withKey);
+      const toStopped = await approve();
+
+      await signing.abandon(replica, 'the workflow is to be replaced');
+      await outcomeOf(replica);
+      await toStopped();
+      const recover = [
+        'recover',
+        'vm/n1',
+        '--config',
+        machine.configFile,
+        '--approve',
+        root,
+        '--yes',
+      ];
+      expect(await runCli(machine, recover)).toMatchObject({ code: 0 });
+      const recovered = await store.read();
+      await undoAbandonFromRecord('vm/n1');
+      await until(replica, 'went back in time');
+      expect(await store.read()).toEqual(recovered);
+      await signing.allow(replica, ['reverted-machine']);
       await until(replica, 'the soak has ended');
-      return revert;
-    };
-    const withKey = { QUORUMSHIFT_KEY_DIR: machine.path('keys') };
 
-    const toBefore = await snapshot('before');
-    const policy = {
-      approval: 'manual',
-      finalize: 'manual',
-      deleteSource: true,
-      probeEverySeconds: null,
-    } as const;
-    await signing.start(machine.input({ replica, source, target, policy }));
-    await approve();
-    await toBefore();
-    const refused = await runCli(machine, ['finalize', 'vm/n1', '--yes'], withKey);
-    expect(refused.stderr).toMatch(/went back in time.*are missing.*quorumshift abandon vm\/n1/s);
-    await signing.resume(replica);
-    await machine.client.allow(replica, ['reverted-machine']);
-    await until(replica, 'refuses to allow reverted-machine');
-    expect(await store.read()).toBeNull();
-    await runCli(machine, ['resume', 'vm/n1', '--allow', 'reverted-machine'], withKey);
-    const toStopped = await approve();
+      await machine.client.allow(replica, ['unhealthy-node']);
+      await signing.finalize(replica);
+      await until(replica, 'refuses to allow unhealthy-node');
+      await runCli(machine, ['finalize', 'vm/n1', '--yes', '--allow', 'unhealthy-node'], withKey);
+      expect(await outcomeOf(replica)).toBe('finalized');
+      expect(await machine.digest(target)).toMatchObject({ root });
+    },
+  );
 
-    await signing.abandon(replica, 'the workflow is to be replaced');
-    await outcomeOf(replica);
-    await toStopped();
-    const recover = [
-      'recover',
-      'vm/n1',
-      '--config',
-      machine.configFile,
-      '--approve',
-      root,
-      '--yes',
-    ];
-    expect(await runCli(machine, recover)).toMatchObject({ code: 0 });
-    const recovered = await store.read();
-    await undoAbandonFromRecord('vm/n1');
-    await until(replica, 'went back in time');
-    expect(await store.read()).toEqual(recovered);
-    await signing.allow(replica, ['reverted-machine']);
-    await until(replica, 'the soak has ended');
+  test.runIf(isExhaustive)(
+    'with signed orders, a replica is migrated in place, and its compaction continues from the binding record after an abandon',
+    async () => {
+      const replica = { cluster: 'here', member: 'n1' };
+      const source = await machine.unpack('node-killed', 'here');
+      const { root } = await machine.digest(source);
+      const target = machine.uri('rocksdb', 'here');
+      const repoint = { repoint: { exec: ['true'] } };
+      await machine.kill('agent');
+      await configure(machine.configFile, { replicas: { 'here/n1': { hooks: repoint } } });
+      await machine.start('agent');
+      await signing.start(machine.input({ replica, source, target }));
+      expect(await outcomeOf(replica)).toBe('finalized');
 
-    await machine.client.allow(replica, ['unhealthy-node']);
-    await signing.finalize(replica);
-    await until(replica, 'refuses to allow unhealthy-node');
-    await runCli(machine, ['finalize', 'vm/n1', '--yes', '--allow', 'unhealthy-node'], withKey);
-    expect(await outcomeOf(replica)).toBe('finalized');
-    expect(await machine.digest(target)).toMatchObject({ root });
-  });
-
-  test('with signed orders, a replica is migrated in place, and its compaction continues from the binding record after an abandon', async () => {
-    const replica = { cluster: 'here', member: 'n1' };
-    const source = await machine.unpack('node-killed', 'here');
-    const { root } = await machine.digest(source);
-    const target = machine.uri('rocksdb', 'here');
-    const repoint = { repoint: { exec: ['true'] } };
-    await machine.kill('agent');
-    await configure(machine.configFile, { replicas: { 'here/n1': { hooks: repoint } } });
-    await machine.start('agent');
-    await signing.start(machine.input({ replica, source, target }));
-    expect(await outcomeOf(replica)).toBe('finalized');
-
-    const policy = { compact: true, approval: 'manual' } as const;
-    await signing.start(machine.input({ replica, source: target, target, id: 'm2', policy }));
-    await until(replica, 'needs approval');
-    await machine.client.abandon(replica, 'a test');
-    await outcomeOf(replica);
-    await undoAbandonFromRecord('here/n1');
-    const { view } = await until(replica, 'needs approval');
-    await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
-    expect(await outcomeOf(replica)).toBe('finalized');
-    expect(await machine.digest(target)).toMatchObject({ root });
-  });
+      const policy = { compact: true, approval: 'manual' } as const;
+      await signing.start(machine.input({ replica, source: target, target, id: 'm2', policy }));
+      await until(replica, 'needs approval');
+      await machine.client.abandon(replica, 'a test');
+      await outcomeOf(replica);
+      await undoAbandonFromRecord('here/n1');
+      const { view } = await until(replica, 'needs approval');
+      await signing.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+      expect(await outcomeOf(replica)).toBe('finalized');
+      expect(await machine.digest(target)).toMatchObject({ root });
+    },
+  );
 
   async function undoAbandonFromRecord(name: string): Promise<void> {
     const { stderr } = await runCli(machine, ['resume', name, '--from-record']);

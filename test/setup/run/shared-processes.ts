@@ -1,7 +1,7 @@
 /**
  * Lets short test files run one after another in the same process, which then loads vitest and the
- * product only once. It acts only with `--no-isolate`, which `npm test` passes for the quick suite.
- * The gate gives every file its own process, so no file comes to rely on another.
+ * product only once. It acts only with `--no-isolate`, which `npm test` passes for the quick suite
+ * and the gate. `--all` gives every file its own process, so no file comes to rely on another.
  */
 import { readFileSync } from 'node:fs';
 
@@ -12,7 +12,9 @@ import {
   type WorkerRequest,
 } from 'vitest/node';
 
-import { sourceOf } from '../suites.ts';
+import { filesOf, sourceOf } from '../suites.ts';
+
+const quickFiles = new Set(filesOf('quick'));
 
 /** These take long, or run a storage host, Temporal's runtime or a virtual clock in the process. */
 const ownFolders = /^(decisions|e2e|host|simulation)\//;
@@ -25,8 +27,10 @@ const changesProcess = [
 
 /** @param compiled the path of a test file */
 export function mayShareProcess(compiled: string): boolean {
+  const source = sourceOf(compiled);
+  if (!quickFiles.has(source) || ownFolders.test(source)) return false;
   const text = readFileSync(compiled, 'utf8');
-  return !ownFolders.test(sourceOf(compiled)) && !changesProcess.some((sign) => sign.test(text));
+  return !changesProcess.some((sign) => sign.test(text));
 }
 
 function mayShare({ files }: PoolTask['context']): boolean {
