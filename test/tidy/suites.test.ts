@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 
 import { gateAndAll } from '../setup/long-files.ts';
 import { onlyAll } from '../setup/outside-gate.ts';
+import type { FileCost } from '../setup/run/durations.ts';
 import { filesOf, matches, partOf, parts, type Suite } from '../setup/suites.ts';
 import { clausesIn, kinds, unproven } from '../setup/proven.ts';
 
@@ -40,7 +41,9 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
 });
 
 test('the stored CPU times of the gate’s files are complete, and within its budget', () => {
-  const stored = JSON.parse(readFileSync('test/setup/run/durations.json', 'utf8'));
+  const stored: Record<string, FileCost> = JSON.parse(
+    readFileSync('test/setup/run/durations.json', 'utf8'),
+  );
   const secondsOf = (file: string): number | undefined => stored[file]?.cpuSeconds;
   const remedy = 'Measure each with `npm test -- --gate --keep-durations test/<file>`';
   const unmeasured = gateAndAll.filter((file) => secondsOf(file) === undefined);
