@@ -63,7 +63,8 @@ export async function openDatabase(
 ): Promise<RocksDb> {
   shareNativeHeaps();
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
-  const db = new RocksDbConstructor(spellingOf(directory));
+  const spelling = spellingOf(directory);
+  const db = new RocksDbConstructor(spelling);
   const error = await new Promise<Error | null | undefined>((resolve) => {
     db.open(
       {
@@ -82,7 +83,10 @@ export async function openDatabase(
   });
   if (error?.message.includes('open a file for lock'))
     failedLocks.set(directory, (failedLocks.get(directory) ?? 0) + 1);
-  if (error) throw await openingError(error, path);
+  if (error) {
+    error.message = error.message.replaceAll(spelling, () => path);
+    throw await openingError(error, path);
+  }
   if (mode !== 'read-only') writers.set(db, path);
   return db;
 }

@@ -21,3 +21,14 @@ test.for([1, 2, 2_500])(
     await closeDatabase(db, path);
   },
 );
+
+test('an error names the database’s own file, although it was opened through another directory', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'quorumshift-lock-$&-'));
+  onTestFinished(() => rm(path, { recursive: true }));
+  const links = join(path, 'links');
+  await mkdir(join(links, 'LOCK'), { recursive: true });
+  const open = () => openDatabase(links, { path, mode: 'create', bulk: false });
+  // The second attempt spells the directory differently.
+  for (let i = 0; i < 2; i += 1)
+    await expect(open()).rejects.toThrow(`${path}/LOCK: Is a directory`);
+});
