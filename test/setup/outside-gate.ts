@@ -1,5 +1,7 @@
 /** The test files that only `npm test -- --all` runs, each with its reason. */
 export const onlyAll: Readonly<Record<string, string>> = {
+  'activities/preflight/acls.test.ts': 'activities/steps/owners moves owners and permissions too',
+  'activities/steps/engines.test.ts': 'e2e/replica/live migrates through RocksDB and SQLite too',
   'activities/steps/in-place.test.ts': 'decisions/in-place has its decisions',
   'activities/steps/late-attempts.test.ts':
     'Stalls at every operation. The simulator has late attempts at random',
@@ -9,16 +11,20 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'decisions/rollback and decisions/stopped have its decisions',
   'api/busy-server.test.ts': 'Loads the server for a while. api/requests has its limits',
   'api/changes.test.ts': 'api/rollouts and api/one-run start and steer runs too',
+  'api/events.test.ts': 'web/overview follows a stream of events too',
   'api/generated-clients/clients.test.ts':
     'Generates and compiles two clients. api/openapi checks the forms that they need',
   'api/hung-temporal.test.ts':
     'Waits for real deadlines. api/gate and worker/call-deadlines have its decisions',
   'api/roles.test.ts': 'api/team-routes calls every route with every role',
+  'api/schemathesis.test.ts':
+    'Fuzzes every route. api/openapi and api/team-routes check the routes against the document',
   'api/teams.test.ts':
     'api/limit-verdict has its decisions, and api/team-routes the refusals of a real API',
   'cli/bad-input.test.ts': 'cli/remedies and cli/unsound-state check refusals too',
   'cli/copy.test.ts':
     'docs/tutorials runs the command, and storage/image/copy-state tests the copy',
+  'cli/init.test.ts': 'cli/hook-script runs the script that init writes',
   'cli/inspect-directory.test.ts':
     'cli/inspect runs the command, and storage/families/ reads the same directories',
   'cli/loaded-modules.test.ts':
@@ -26,8 +32,10 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'cli/setup.test.ts':
     'Starts the command for each role and user. api/deploy-files checks the units',
   'control/audit-chain.test.ts': 'control/audit tests the log too',
+  'control/control-commands.test.ts':
+    'control/tokens and control/audit test what the commands call',
   'control/doctor-and-diff.test.ts':
-    'worker/temporal-connection runs doctor, and control/control-commands the inventory’s commands',
+    'Needs a real agent. worker/temporal-connection runs doctor too',
   'control/freezes.test.ts':
     'control/freeze-answers and simulation/scripted/freezes have the rules',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
@@ -39,7 +47,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
   'docs/guides.test.ts': 'api/rollouts sends its requests too, and control/apply applies a file',
   'docs/hashicorp-tutorials.test.ts': 'e2e/machines/migrate rolls out real servers too',
-  'docs/rollout-tutorials.test.ts': 'e2e/fleet/schedules rolls out a fleet too',
+  'docs/rollout-tutorials.test.ts': 'e2e/hashicorp/signed-fleet rolls out a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
   'e2e/cluster/cluster-shapes.test.ts':
     'workflows/cluster-next-action and simulation/rollout have the shapes and failure policies',
@@ -73,7 +81,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/fleet-simulation.test.ts':
     'Migrates 24 replicas. simulation/rollout checks the same limits',
   'e2e/fleet/fleet.test.ts':
-    'workflows/fleet-next-action and simulation/rollout have its decisions, and e2e/fleet/schedules runs a fleet',
+    'workflows/fleet-next-action and simulation/rollout have its decisions, and e2e/hashicorp/signed-fleet runs a fleet',
   'e2e/fleet/freezes.test.ts': 'simulation/scripted/freezes has the rules',
   'e2e/fleet/gone-workflows.test.ts': 'simulation/rollout terminates runs too',
   'e2e/fleet/hand-over.test.ts':
@@ -96,15 +104,20 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
   'e2e/fleet/request-timing.test.ts':
     'workflows/early-events and simulation/rollout send requests at such moments',
+  'e2e/fleet/schedules.test.ts':
+    'e2e/signing/followed-inventory runs a real schedule too, and simulation/scripted/schedule has the rules',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
   'e2e/fleet/two-operators.test.ts': 'simulation/rollout has two operators too',
   'e2e/fleet/unattended.test.ts':
     'workflows/fleet-next-action and simulation/rollout have deadlines and blocked clusters',
   'e2e/fleet/unfollowed-runs.test.ts':
     'Needs five failing rollouts. workflows/notices has the rules',
-  'e2e/fleet/upgrade-obstacles.test.ts': 'e2e/fleet/upgrade hands runs over too',
+  'e2e/fleet/upgrade-obstacles.test.ts':
+    'Builds the previous release. worker/handover hands runs over too',
   'e2e/fleet/upgrade-waits.test.ts':
     'Leaves twenty migrations open for each release. worker/handover reads their recorded histories',
+  'e2e/fleet/upgrade.test.ts':
+    'Builds the previous release, and runs both. worker/handover and simulation/scripted/handover hand runs over too',
   'e2e/fleet/witness.test.ts': 'core/witnesses has the rules',
   'e2e/hashicorp/compaction.test.ts':
     'e2e/hashicorp/signed-fleet compacts real servers, and storage/families/hashicorp/ the files of Nomad',
@@ -143,7 +156,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
   'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
   'e2e/machines/migrate-versions.test.ts':
-    'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',
+    'Boots four clusters of older servers. storage/families/hashicorp/fixtures reads real servers’ files',
   'e2e/machines/migrate-waits.test.ts': 'Waits out real time limits. remote/waits has the rules',
   'e2e/machines/openbao.test.ts':
     'Needs a bao, which no package source has. activities/members/openbao has its recorded answers',
@@ -168,7 +181,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/replica/safeguards.test.ts': 'simulation/scripted/safeguards has the decisions',
   'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
   'e2e/schedules/commands.test.ts':
-    'e2e/fleet/schedules has real schedules, and simulation/scripted/schedule the rules',
+    'e2e/signing/followed-inventory has a real schedule, and simulation/scripted/schedule the rules',
   'e2e/signing/changed-rollouts.test.ts':
     'workflows/cluster-amendment and worker/signed-orders have the rules',
   'e2e/signing/rescue.test.ts': 'Waits five minutes. simulation/scripted/rescue has the rules',
@@ -190,10 +203,12 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'e2e/replica/live and host/mirror/live-writes migrate under writes too',
   'host/mirror/live-rollback.test.ts': 'decisions/live and simulation/live have the rollbacks',
   'host/mirror/promotion.test.ts': 'host/mirror/promotion-crash promotes a mirror too',
+  'host/protocol/host-bounds.test.ts': 'host/protocol/stream-limits has limits too',
   'host/protocol/large-entries.test.ts': 'storage/families/large-entries stores such entries too',
   'host/protocol/whole-tree.test.ts': 'activities/steps/snapshot-tree moves such trees too',
   'host/replicas/idle-groups.test.ts':
     'Opens hundreds of groups. host/storage-host serves several too',
+  'host/replicas/registered-replicas.test.ts': 'host/storage-host serves replicas too',
   'host/service/busy-pair.test.ts': 'host/mirror/live-writes migrates under writes too',
   'host/service/every-pair.test.ts':
     'storage/replication/conformance pairs the families, and the rest of host/service/ runs the service',
@@ -223,10 +238,14 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'storage/families/hashicorp/differential compares with bbolt too',
   'storage/families/hashicorp/file-order.test.ts':
     'activities/steps/vault-db copies and proves a vault.db too',
+  'storage/families/hashicorp/msgpack-versions.test.ts':
+    'storage/families/hashicorp/differential runs the real libraries too',
   'storage/families/many-tables.test.ts':
     'Writes a long log to count open files. storage/conformance reads RocksDB’s logs too',
   'storage/families/modules/fault-checks.test.ts':
     'storage/families/modules/family-modules checks a family too',
+  'storage/families/read-only-place.test.ts':
+    'Mounts read-only places for each family. storage/conformance opens each one too',
   'web/demo-gate.test.ts': 'simulation/scripted/gates has its decisions',
   'web/forms.test.ts': 'core/written-amounts has the parsers',
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',

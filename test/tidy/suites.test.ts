@@ -13,8 +13,8 @@ import { clausesIn, kinds, unproven } from '../setup/proven.ts';
 /** Names of tests that run only with `--all` or QUORUMSHIFT_LONG=1, and so prove nothing. */
 const longTests = /\.runIf\(\s*(?:isLong|isExhaustive)\b.*?\)\(\s*(['"`]).*?\1/g;
 
-/** About an hour on two cores, which leaves a machine that is half again as slow 90 minutes. */
-const gateCpuSeconds = 6_500;
+/** Under an hour on two cores, so that a machine in a slow phase still ends in 90 minutes. */
+const gateCpuSeconds = 5_500;
 
 function clausesOf(suite: Suite): Set<string> {
   const texts = filesOf(suite).map((file) => readFileSync(`test/${file}`, 'utf8'));

@@ -1,6 +1,6 @@
 /**
  * A real build of an earlier release migrates real nodes while a client writes, and is upgraded
- * meanwhile. The previous release is always tested. `--all` adds the others, and a downgrade.
+ * meanwhile. The previous release is always tested, and `--all` adds the others.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,7 +12,6 @@ import { controlTaskQueue, previousRelease, previousTaskQueue } from '../../../c
 import type { HttpControlPlane } from '../../../library/http.ts';
 import { openRuns } from '../../../worker/control/handover/open-runs.ts';
 import { releases } from '../../setup/earlier-release.ts';
-import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
@@ -102,77 +101,65 @@ describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) 
     expect(notices).not.toMatch(/interrupted|terminated|is gone|was lost|missed|cannot continue/);
   });
 
-  test.runIf(isExhaustive)(
-    'only the previous release’s CLI can start a run after an upgrade',
-    long,
-    async () => {
-      const started = site.startBefore('later', { finalize: 'per-cluster' });
-      if (isPrevious) {
-        await started;
-        expect(await site.clusters.result('later')).toMatchObject({ outcome: 'finalized' });
-        return;
-      }
-      const refusal = await started.then(() => site.clusters.result('later')).catch(String);
-      expect(refusal).toContain(`no command or client before ${previousRelease}`);
-    },
-  );
+  test('only the previous release’s CLI can start a run after an upgrade', long, async () => {
+    const started = site.startBefore('later', { finalize: 'per-cluster' });
+    if (isPrevious) {
+      await started;
+      expect(await site.clusters.result('later')).toMatchObject({ outcome: 'finalized' });
+      return;
+    }
+    const refusal = await started.then(() => site.clusters.result('later')).catch(String);
+    expect(refusal).toContain(`no command or client before ${previousRelease}`);
+  });
 
-  test.runIf(isExhaustive && isPrevious)(
-    'doctor names an old worker, which gets no work',
-    long,
-    async () => {
-      const { fleet } = site;
-      // This worker runs without the store, because the earlier release refuses a converted store.
-      await fleet.run([storeless]);
-      const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
-      await site.now('cluster', 'start', 'last', ...files);
-      await site.untilCluster('last', waitsFor('approval'));
-      await expect(site.now('doctor')).rejects.toMatchObject({
-        stdout: expect.stringMatching(`release of control workers[^]*\\(${previousRelease}\\)`),
-      });
-      await expect(site.now('downgrade')).rejects.toThrow(/workflows are open: cluster\/last/);
-      await site.clusters.approve('last');
-      await site.clusters.result('last');
-      const { events } = await fleet.workflow('cluster/last').fetchHistory();
-      const workers = events?.flatMap((one) => one.workflowTaskStartedEventAttributes ?? []);
-      expect(workers?.filter(({ identity }) => identity?.includes(previousRelease))).toEqual([]);
-    },
-  );
+  test.runIf(isPrevious)('doctor names an old worker, which gets no work', long, async () => {
+    const { fleet } = site;
+    // This worker runs without the store, because the earlier release refuses a converted store.
+    await fleet.run([storeless]);
+    const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
+    await site.now('cluster', 'start', 'last', ...files);
+    await site.untilCluster('last', waitsFor('approval'));
+    await expect(site.now('doctor')).rejects.toMatchObject({
+      stdout: expect.stringMatching(`release of control workers[^]*\\(${previousRelease}\\)`),
+    });
+    await expect(site.now('downgrade')).rejects.toThrow(/workflows are open: cluster\/last/);
+    await site.clusters.approve('last');
+    await site.clusters.result('last');
+    const { events } = await fleet.workflow('cluster/last').fetchHistory();
+    const workers = events?.flatMap((one) => one.workflowTaskStartedEventAttributes ?? []);
+    expect(workers?.filter(({ identity }) => identity?.includes(previousRelease))).toEqual([]);
+  });
 
-  test.runIf(isExhaustive && isPrevious)(
-    'after a downgrade, runs and schedules work',
-    long,
-    async () => {
-      const { fleet } = site;
-      await Promise.all(['control', 'second'].map((name) => fleet.kill(name)));
-      await Promise.all([storeless, 'api'].map((name) => fleet.kill(name)));
-      expect(await site.now('downgrade')).toContain('runs yearly');
-      expect(await openRuns(fleet.temporal, [controlTaskQueue])).toEqual([]);
+  test.runIf(isPrevious)('after a downgrade, runs and schedules work', long, async () => {
+    const { fleet } = site;
+    await Promise.all(['control', 'second'].map((name) => fleet.kill(name)));
+    await Promise.all([storeless, 'api'].map((name) => fleet.kill(name)));
+    expect(await site.now('downgrade')).toContain('runs yearly');
+    expect(await openRuns(fleet.temporal, [controlTaskQueue])).toEqual([]);
 
-      site.upgraded.clear();
-      const names = await readdir(fleet.controlDir);
-      const backup = names.find((name) => name.startsWith('before-conversion-'));
-      if (backup !== undefined) {
-        for (const name of names.filter((one) => one.startsWith('control.db')))
-          await rm(join(fleet.controlDir, name));
-        await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
-      }
-      await fleet.run(['control']);
-      const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0'];
-      const source = fleet.target('last', 'n2');
-      const [, host = ''] = site.placeOf('last', 'n2');
-      const place = ['--host', host, '--source', source, '--target', `${source}er`];
-      await site.before('start', 'last/n2', ...place, ...policy);
-      await site.untilMigration('last/n2', ({ outcome }) => outcome === 'finalized');
-      await site.before('schedule', 'trigger', 'yearly-2');
-      await eventually('the schedule’s run has ended', async () => {
-        const { taskQueue, status } =
-          (await fleet
-            .workflow('fleet/h')
-            .describe()
-            .catch(() => null)) ?? {};
-        return taskQueue === previousTaskQueue && status?.name === 'COMPLETED';
-      });
-    },
-  );
+    site.upgraded.clear();
+    const names = await readdir(fleet.controlDir);
+    const backup = names.find((name) => name.startsWith('before-conversion-'));
+    if (backup !== undefined) {
+      for (const name of names.filter((one) => one.startsWith('control.db')))
+        await rm(join(fleet.controlDir, name));
+      await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
+    }
+    await fleet.run(['control']);
+    const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0'];
+    const source = fleet.target('last', 'n2');
+    const [, host = ''] = site.placeOf('last', 'n2');
+    const place = ['--host', host, '--source', source, '--target', `${source}er`];
+    await site.before('start', 'last/n2', ...place, ...policy);
+    await site.untilMigration('last/n2', ({ outcome }) => outcome === 'finalized');
+    await site.before('schedule', 'trigger', 'yearly-2');
+    await eventually('the schedule’s run has ended', async () => {
+      const { taskQueue, status } =
+        (await fleet
+          .workflow('fleet/h')
+          .describe()
+          .catch(() => null)) ?? {};
+      return taskQueue === previousTaskQueue && status?.name === 'COMPLETED';
+    });
+  });
 });

@@ -12,7 +12,6 @@ import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.t
 import { program } from '../../cli/run-cli.ts';
 import { KvCluster } from '../../integrations/go/kv-cluster.ts';
 import { hasAll, KvWriter } from '../../integrations/go/kv-writer.ts';
-import { isExhaustive } from '../../setup/sampling.ts';
 import { configure, signedCli } from '../signing/signing-fleet.ts';
 import { ReadyProcesses } from '../support/ready-processes.ts';
 import type { UpgradedSite } from './upgraded-site.ts';
@@ -54,7 +53,7 @@ export class WritingCluster {
       await configure(this.#configOf(member), { signing: { keyDir, enforce: true } });
     }
     await Promise.all(members.map((member) => this.#runAgent(member, this.#site.earlier)));
-    this.#writer = new KvWriter(this.#kv, 'upgrade', isExhaustive ? {} : { pauseMs: 200 });
+    this.#writer = new KvWriter(this.#kv, 'upgrade');
   }
 
   /** The earlier release begins a live rollout that needs an approval and a finalize. */

@@ -1,6 +1,9 @@
 /** A client of the example's cluster, and what its acknowledged writes must come to. */
 import type { KvCluster } from './kv-cluster.ts';
 
+/** Enough writes for each step of a migration; more would only take the machine from it. */
+const pauseMs = 20;
+
 /** Writes unique keys, each to the next node, until told to stop. */
 export class KvWriter {
   readonly acknowledged: string[] = [];
@@ -8,10 +11,9 @@ export class KvWriter {
   readonly #done: Promise<void>;
   #stopped = false;
 
-  /** The default pause leaves writes for each step of a migration, and the machine to its work. */
-  constructor(on: KvCluster, name: string, { pauseMs = 20 } = {}) {
+  constructor(on: KvCluster, name: string) {
     this.#cluster = on;
-    this.#done = this.#run(name, pauseMs);
+    this.#done = this.#run(name);
   }
 
   async stop(): Promise<void> {
@@ -19,7 +21,7 @@ export class KvWriter {
     await this.#done;
   }
 
-  async #run(name: string, pauseMs: number): Promise<void> {
+  async #run(name: string): Promise<void> {
     const { nodes } = this.#cluster;
     for (let i = 0; !this.#stopped; i += 1) {
       const key = `${name}-${i}`;
