@@ -40,7 +40,7 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
 });
 
-test('the stored CPU times of the gate’s files are complete, and within its budget', () => {
+test('each long file of the gate has a stored CPU time, and the gate is within its budget', () => {
   const stored: Record<string, FileCost> = JSON.parse(
     readFileSync('test/setup/run/durations.json', 'utf8'),
   );
