@@ -1,11 +1,9 @@
 /** How OpenBao differs from Vault, with answers that three servers of 2.7.2 have given. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 
 import { vaultAdapter } from '../../../activities/members/adapters/vault-adapter.ts';
 import { gatherFindings } from '../../../activities/preflight/findings.ts';
@@ -16,6 +14,7 @@ import { strictTerms } from '../../../core/migration/overrides.ts';
 import { shellCredentials } from '../../../remote/shell-credentials.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { idleProcess } from '../../setup/idle-process.ts';
 import { scratch } from '../../storage/families/hashicorp/raft-directories.ts';
 import { standIn, vault, type Answers } from './stand-in-server.ts';
 
@@ -32,10 +31,7 @@ describe.each(['openbao', 'vault'] as const)('named as %s', (kind) => {
     text: string,
     { cwd = '/', env = {}, startedMs = Infinity },
   ): Promise<string> {
-    const child = spawn('/bin/cat', { env });
-    onTestFinished(() => void child.kill());
-    await once(child, 'spawn');
-    const running = { pid: child.pid ?? 0, cwd, startedMs };
+    const running = { pid: await idleProcess({ env }), cwd, startedMs };
     const config = { files: [{ path: 'openbao.hcl', text }] };
     const { findings, check } = gatherFindings();
     await judge(

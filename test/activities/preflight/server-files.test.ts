@@ -1,6 +1,4 @@
 /** What the agent concludes from a unit and from a server's files. e2e/machines has real units. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,6 +19,7 @@ import { Unit } from '../../../activities/server/systemd.ts';
 import { stopManner, unmetRequirements } from '../../../activities/server/unit-checks.ts';
 import { requireValid } from '../../../activities/server/validator.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
+import { idleProcess } from '../../setup/idle-process.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 
 function directoryWith(files: Record<string, string>): string {
@@ -167,14 +166,12 @@ test.skipIf(missing('consul') || missing('nomad')).for([
 ] as const)(
   'the validator of %s gets the flags, and its output stays private [SITE-3] [SITE-8]',
   async ([program, flag, text]) => {
-    const child = spawn('cat', { env: { PATH: '/usr/sbin:/usr/bin:/bin' } });
-    onTestFinished(() => void child.kill());
-    await once(child, 'spawn');
+    const pid = await idleProcess({ env: { PATH: '/usr/sbin:/usr/bin:/bin' } });
     const outputFile = join(directoryWith({}), 'output');
     const validate = async (more: string, startedMs = 0) => {
       const flags = `-server -data-dir=@/data -bind 127.0.0.1 ${flag}`;
       const server = await serverWith(program, flags, { 'd/a.hcl': text, 'd/b.hcl': more });
-      const running = { ...server.running, pid: child.pid ?? 0, startedMs };
+      const running = { ...server.running, pid, startedMs };
       return requireValid({
         ...server,
         running,

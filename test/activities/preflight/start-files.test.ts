@@ -1,6 +1,4 @@
 /** Which missing files refuse a stop. e2e/hashicorp/start-files has real servers for the cases. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,6 +12,7 @@ import { configOf } from '../../../activities/server/server-config.ts';
 import { Unit } from '../../../activities/server/systemd.ts';
 import { requireValid } from '../../../activities/server/validator.ts';
 import { programNames, type ProgramName, type Version } from '../../../core/raft/programs.ts';
+import { idleProcess } from '../../setup/idle-process.ts';
 import { configurationOf, startCases, testedVersions } from './start-cases.ts';
 
 interface Site {
@@ -30,11 +29,8 @@ async function serverWith(program: ProgramName, settings: string, site: Site = {
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   for (const name of ['cert', 'key']) writeFileSync(join(cwd, name), '');
   writeFileSync(join(cwd, 'a.hcl'), configurationOf(program, settings, cwd));
-  const child = spawn('/bin/sh', ['-c', 'echo; read end'], { env });
-  onTestFinished(() => void child.kill());
-  await once(child.stdout, 'data');
   const argv = [program, 'agent', ...flags.split(' ')];
-  const running = { pid: child.pid ?? 0, argv, cwd, startedMs: Infinity };
+  const running = { pid: await idleProcess({ env }), argv, cwd, startedMs: Infinity };
   return {
     program,
     running,
