@@ -204,6 +204,14 @@ describe('a soaking member that has been replaced for long enough [ROLL-9]', () 
     ],
     ['keeps an operator’s decision', duringCheck((state) => givesUp(state, 'n2')), asked.by],
     ['stays if the group lists it again', (_, rollout) => configure(rollout, names), undefined],
+    [
+      'stays without a successor, although the group was smaller at the first check',
+      (state, rollout) => {
+        edit(state.checks).firstVoters = 2;
+        configure(rollout, ['n1', 'n3']);
+      },
+      undefined,
+    ],
     ['stays if no answer is signed', unsigned, undefined],
     ['stays if it fails meanwhile', duringCheck((one) => reports(one, 'n2', fails)), undefined],
     ['stays if the rollout ends', duringCheck((one) => becomeRecording(one, null)), undefined],

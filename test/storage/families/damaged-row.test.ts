@@ -5,7 +5,12 @@ import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { connect } from '../../../storage/engines/sqlite-connection.ts';
 import { openRocksDbStore } from '../../../storage/families/rocksdb/engine.ts';
+import { sqliteFamily } from '../../../storage/families/sqlite/family.ts';
+import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { appendOf } from '../../../storage/testing/conformance-env.ts';
+import { applyToInstance } from '../../../storage/testing/state-model.ts';
 
 test('RocksDB gives the rows before a damaged one, and then refuses [FAM-11]', async () => {
   const path = await mkdtemp(join(tmpdir(), 'quorumshift-damaged-row-'));
@@ -35,4 +40,23 @@ test('RocksDB gives the rows before a damaged one, and then refuses [FAM-11]', a
   await expect(readAll()).rejects.toMatchObject({ code: 'data.corrupt' });
   await store.close();
   expect(found).toEqual([1n, 2n, 3n]);
+});
+
+test('a read names the one entry whose row is missing, and does not skip it [FAM-11]', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'quorumshift-missing-row-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const [uris, context] = [sqliteFamily.expand(`sqlite://${root}/a`), { files: nodeFileLayer }];
+  const written = await sqliteFamily.open(uris, 'create', context);
+  for (const after of [0n, 1n, 2n]) await applyToInstance(written, appendOf(after, 1));
+  await written.close();
+  const database = connect(join(root, 'a/db/state.sqlite'), (db) => db);
+  database.exec('DELETE FROM chunk WHERE first = 2');
+  database.close();
+
+  const instance = await sqliteFamily.open(uris, 'read-only', context);
+  onTestFinished(() => instance.close());
+  const readAll = async () => {
+    for await (const batch of instance.read(1n, 3n)) expect(batch.firstIndex).toBe(1n);
+  };
+  await expect(readAll()).rejects.toThrow('entry 2 is missing or damaged');
 });
