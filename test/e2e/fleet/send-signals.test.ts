@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import { MockActivityEnvironment } from '@temporalio/testing';
+import { DefaultLogger } from '@temporalio/worker';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import {
@@ -47,8 +48,9 @@ async function controlWorker() {
   const client = await connectClient(await sharedTemporal());
   onTestFinished(() => client.connection.close());
   const activities = createSignalActivities(client);
+  const logger = new DefaultLogger('ERROR');
   const attempt = (signals: readonly SignalToSend[]) =>
-    new MockActivityEnvironment({ startToCloseTimeoutMs: 200_000 }).run(() =>
+    new MockActivityEnvironment({ startToCloseTimeoutMs: 200_000 }, { logger }).run(() =>
       activities.sendSignals({ signals }),
     );
   return { client, attempt };
