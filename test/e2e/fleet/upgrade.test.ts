@@ -1,6 +1,7 @@
 /**
  * A real build of an earlier release migrates real nodes while a client writes, and is upgraded
- * meanwhile. The previous release is always tested, and `--all` adds the others.
+ * meanwhile. The gate omits this file. Named alone, it tests the previous release; `--all` adds the
+ * others.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
